@@ -2,6 +2,7 @@
 
 use std::sync::atomic::AtomicBool;
 
+use quorumbench_harness::cluster::Extras;
 use quorumbench_harness::spec::Spec;
 use quorumbench_harness::{cluster, host};
 
@@ -10,7 +11,15 @@ use quorumbench_harness::{cluster, host};
 fn processes_without_the_program_that_serves_them_name_what_to_call() {
     let config = "name = 'own'\ncluster = { transport = 'tokio-tcp', placement = 'processes' }";
     let spec = Spec::parse(config, "own.toml", &[]).expect("a config");
-    let measured = cluster::measure(&spec.points()[0], spec.run(), 1, &[], &AtomicBool::new(false), &mut |_| ());
+    let measured = cluster::measure(
+        &spec.points()[0],
+        spec.run(),
+        1,
+        &[],
+        Extras::default(),
+        &AtomicBool::new(false),
+        &mut |_| (),
+    );
     let error = measured.expect_err("nothing can serve").to_string();
     assert!(error.contains(host::version()) && error.contains("`cluster::set_program`"), "{error}");
 }

@@ -12,14 +12,10 @@ mod curves;
 pub(super) mod doubts;
 mod plot;
 mod tables;
-mod typed;
 
 use quorumbench_harness::cluster::CpuLayout;
 pub use quorumbench_harness::text::{thousands, time_text};
 use tables::Tables;
-pub use typed::{
-    SummaryRow, convergence_table, epidemic_table, epidemic_warnings, fault_table, rows, table, verdict, warnings_text,
-};
 
 /// The tables of a run after the systems that it measured, and the warnings that they leave out, a line each.
 #[derive(Debug, Default)]

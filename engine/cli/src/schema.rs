@@ -1,7 +1,10 @@
 //! JSON Schemas of configs and results: `quorumbench schema`.
 
 use clap::{Args, ValueEnum};
-use quorumbench_harness::results::{ConvergenceResult, DetectionLine, EpidemicLine, PointLine, TrialsLine};
+use quorumbench_harness::families::gossip::results::EpidemicLine;
+use quorumbench_harness::families::stores::results::ConvergenceResult;
+use quorumbench_harness::families::swim::results::DetectionLine;
+use quorumbench_harness::results::PointRecord;
 use quorumbench_harness::spec::config_schema;
 use schemars::generate::SchemaSettings;
 use schemars::{JsonSchema, Schema};
@@ -30,10 +33,10 @@ impl Document {
     pub fn schema(self) -> Json {
         match self {
             Self::Config => config_schema(),
-            Self::Point => of::<PointLine<'_>>(),
-            Self::Epidemic => of::<TrialsLine<EpidemicLine>>(),
+            Self::Point => of::<PointRecord>(),
+            Self::Epidemic => of::<EpidemicLine>(),
             Self::Convergence => of::<ConvergenceResult>(),
-            Self::Detection => of::<TrialsLine<DetectionLine>>(),
+            Self::Detection => of::<DetectionLine>(),
         }
     }
 

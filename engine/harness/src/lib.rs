@@ -52,7 +52,7 @@ pub mod runner;
 
 pub mod trials;
 
-mod families;
+pub mod families;
 pub mod registry;
 mod released;
 

@@ -8,7 +8,6 @@ use crate::registry::ProtocolInfo;
 use crate::spec::{Point, RegisteredProtocol};
 
 mod applies;
-mod point_result;
 
 pub use applies::Applies;
 pub use stores::crdt;
@@ -29,25 +28,6 @@ pub(crate) mod spec {
     };
     pub use crate::families::swim::settings::Swim;
     pub use crate::families::transactions::settings::Transactions;
-}
-
-pub(crate) mod check {
-    /// Verifies the transactions of a measured run, over all of its consensus groups.
-    pub mod transactions {
-        pub use crate::families::transactions::check::verify;
-    }
-}
-
-pub(crate) mod results {
-    pub use super::point_result::PointResult;
-    pub use crate::families::gossip::results::EpidemicLine;
-    pub use crate::families::gossip::results::{EPIDEMIC_SCHEMA, Epidemic, EpidemicResult, Newcomers, Theory};
-    pub use crate::families::stores::results::{
-        CONVERGENCE_SCHEMA, Convergence, ConvergenceResult, Parts, Remainder, Restored,
-    };
-    pub use crate::families::swim::results::DetectionLine;
-    pub use crate::families::swim::results::{DETECTION_SCHEMA, Detection, DetectionResult};
-    pub use crate::families::transactions::results::{PerUser, TransactionResult, TransactionTheory};
 }
 
 impl Point {

@@ -11,11 +11,11 @@ use std::slice::from_ref;
 use std::{env, fs};
 
 use clap::ValueEnum as _;
+use quorumbench_analysis::answer::Answer;
 use quorumbench_analysis::export::{Format, export, wide};
 use quorumbench_analysis::report::Report;
-use quorumbench_analysis::summary;
-use quorumbench_harness::results::{PointResult, StoredRun};
-use quorumbench_harness::spec::Spec;
+use quorumbench_analysis::summary::Summary;
+use quorumbench_harness::results::StoredRun;
 use quorumbench_testing::or_skip;
 use serde_json::{Value as Json, json};
 use support::{run_spec, spec};
@@ -29,8 +29,6 @@ const COUNTING: &str = "QUORUMBENCH_TEST_IS_COUNTED";
 /// An artificial run with its temporary folder.
 struct MadeUp {
     config: String,
-    spec: Spec,
-    points: Vec<PointResult>,
     stored: StoredRun,
     _folder: TempDir,
 }
@@ -57,11 +55,10 @@ fn made_up(config: &str) -> MadeUp {
             line
         })
         .collect();
-    let points = lines.iter().map(|line| serde_json::from_value(line.clone()).expect("a result")).collect();
     let folder = tempfile::tempdir().expect("a temporary folder");
     write(folder.path(), &read("manifest.json"), &lines);
     let stored = StoredRun::read(folder.path()).expect("a run");
-    MadeUp { config: config.to_owned(), spec, points, stored, _folder: folder }
+    MadeUp { config: config.to_owned(), stored, _folder: folder }
 }
 
 fn write(folder: &Path, manifest: &Json, lines: &[Json]) {
@@ -84,9 +81,8 @@ type Step = Box<dyn Fn(&MadeUp)>;
 fn steps() -> Vec<(String, Step)> {
     let mut steps: Vec<(String, Step)> = vec![
         ("config".into(), Box::new(|run| _ = spec(&run.config))),
-        ("rows".into(), Box::new(|run| _ = summary::rows(&run.points, &run.spec))),
-        ("table".into(), Box::new(|run| _ = summary::table(&summary::rows(&run.points, &run.spec), &run.spec))),
-        ("answer".into(), Box::new(|run| _ = summary::verdict(&summary::rows(&run.points, &run.spec), &[]))),
+        ("table".into(), Box::new(|run| _ = Summary::of(&run.stored, &[], usize::MAX).expect("tables"))),
+        ("answer".into(), Box::new(|run| _ = Answer::of(&run.stored, None).expect("an answer").texts())),
         ("report".into(), Box::new(|run| _ = Report::of(from_ref(&run.stored)).expect("a report").html())),
         ("wide csv".into(), Box::new(|run| _ = wide(from_ref(&run.stored)))),
     ];
@@ -100,7 +96,7 @@ fn steps() -> Vec<(String, Step)> {
 fn grows_as_the_points(test: &str, config: impl Fn(usize) -> String) {
     if env::var_os(COUNTING).is_some() {
         let runs = [40, 400].map(|points| made_up(&config(points)));
-        assert_eq!(runs.each_ref().map(|run| run.points.len()), [40, 400]);
+        assert_eq!(runs.each_ref().map(|run| run.stored.points.len()), [40, 400]);
         return steps().iter().for_each(|(_, step)| runs.iter().for_each(|run| counted_step(step, run)));
     }
     let folder = tempfile::tempdir().expect("a temporary folder");

@@ -2,9 +2,10 @@
 
 use crate::support;
 
-use quorumbench_harness::cluster::{Effort, Event, EventKind, Memory, Outcome, PacketsReport, Usage};
-use quorumbench_harness::diagnosis::warnings::warnings;
+use quorumbench_harness::cluster::{Effort, Event, EventKind, Measured, PacketsReport, Usage};
+use quorumbench_harness::diagnosis::doubts::Repetition;
 use quorumbench_harness::host::Interference;
+use quorumbench_harness::results::PointWarning;
 use quorumbench_harness::spec::Point;
 use quorumbench_node::measure::{INTERVAL_NS, Interval, Recording, Tally, histogram};
 use quorumbench_node::replica::node::NodeStats;
@@ -24,7 +25,7 @@ fn closed(wait: &str) -> Point {
 }
 
 /// Returns the outcome of a point without warnings, in which each command takes a tenth of a millisecond.
-fn healthy() -> Outcome {
+fn healthy() -> Measured {
     let service_ns = 100_000;
     let (mut times, mut lags, mut each) = (histogram(), histogram(), histogram());
     times.record_n(service_ns, COMMANDS).expect("in range");
@@ -40,46 +41,54 @@ fn healthy() -> Outcome {
         ..Tally::default()
     };
     let interval = Interval { completed: PER_SECOND, response: each.into() };
-    Outcome {
-        recording: Recording {
-            response: times.clone(),
-            service: times,
-            send_lag: lags,
-            intervals: vec![interval; SECONDS as usize],
-            tally,
-            timeline: None,
-            transactions: None,
-        },
-        replicas: Usage::default(),
-        clients: Usage::default(),
-        memory: Memory::default(),
-        process_cpu_ns: 0,
-        interference: None,
-        busiest: NodeStats::default(),
-        together: NodeStats::default(),
-        totals: vec![NodeStats::default()],
-        groups_led: vec![[1, 1]],
-        log_writes: histogram(),
-        lateness: histogram(),
-        staleness: None,
-        packets: None,
-        events: vec![Event { at_ns: -5, kind: EventKind::Leader, node: NodeId(0) }],
-        faults: Vec::new(),
-        cores: 64,
-        window_closed: std::time::SystemTime::now(),
-        window_ns: SECONDS * INTERVAL_NS,
+    let mut measured =
+        measure("cluster.transport = 'sim'\nload.rate = 1000\nrun = { warmup = '0ms', duration = '10ms' }", &[]);
+    measured.recording = Recording {
+        response: times.clone(),
+        service: times,
+        send_lag: lags,
+        intervals: vec![interval; SECONDS as usize],
+        tally,
+        timeline: None,
+        transactions: None,
+    };
+    measured.replicas = Usage::default();
+    measured.clients = Usage::default();
+    measured.busiest = NodeStats::default();
+    measured.groups_led = vec![[1, 1], [0, 0], [0, 0]];
+    measured.events = vec![Event { at_ns: -5, kind: EventKind::Leader, node: NodeId(0) }];
+    measured.cores = 64;
+    measured.window_ns = SECONDS * INTERVAL_NS;
+    measured
+}
+
+/// Returns the warnings about a point, with these round trips between cores before and after it.
+fn warnings(point: &Point, measured: &Measured, core_round_trip_ns: [f64; 2]) -> Vec<PointWarning> {
+    let spec = spec("");
+    let mut repetition = Repetition::of_probe(&spec, point, spec.run(), measured);
+    repetition.record.core_round_trip_ns = core_round_trip_ns;
+    repetition.with_warnings(Vec::new()).warnings
+}
+
+/// Lets only this share of the commands complete in the window, with the response times of a queue that grows.
+fn fall_behind(outcome: &mut Measured, share: f64) {
+    outcome.recording.tally.completed = (COMMANDS as f64 * share) as u64;
+    outcome.recording.response.reset();
+    let backlog_ns = (outcome.window_ns as f64 * (1.0 - share)) as u64;
+    for tenth in 1..=10 {
+        outcome.recording.response.record_n(backlog_ns * tenth / 10, COMMANDS / 10).expect("in range");
     }
 }
 
 /// Returns the codes of an outcome's warnings, without those that apply to every short test in a debug build.
-fn codes(point: &Point, outcome: &Outcome) -> Vec<String> {
-    let said = warnings(point, outcome, None, [60.0, 70.0]).into_iter().map(|warning| warning.to_string());
+fn codes(point: &Point, outcome: &Measured) -> Vec<String> {
+    let said = warnings(point, outcome, [60.0, 70.0]).into_iter().map(|warning| warning.to_string());
     let codes = said.map(|text| text.split_once(": ").expect("a code, a colon, and words").0.to_owned());
     codes.filter(|code| !["debug_build", "too_few_samples"].contains(&code.as_str())).collect()
 }
 
 /// Returns the warnings about a healthy outcome after `spoil` has changed it.
-fn said(point: &Point, spoil: impl FnOnce(&mut Outcome)) -> Vec<String> {
+fn said(point: &Point, spoil: impl FnOnce(&mut Measured)) -> Vec<String> {
     let mut outcome = healthy();
     spoil(&mut outcome);
     codes(point, &outcome)
@@ -93,16 +102,17 @@ fn a_healthy_point_is_not_doubted() {
 
 #[test]
 fn less_answered_than_offered_is_overloaded() {
-    let fewer =
-        |share: f64| move |outcome: &mut Outcome| outcome.recording.tally.completed = (COMMANDS as f64 * share) as u64;
+    let fewer = |share: f64| move |outcome: &mut Measured| fall_behind(outcome, share);
     // The counters are no longer consistent either, which causes another warning.
     let overloaded = |point: &Point, share| said(point, fewer(share)).contains(&"overloaded".to_owned());
     assert!(overloaded(&open(), 0.98) && overloaded(&open(), 0.0));
     assert!(!overloaded(&open(), 0.995));
     assert!(!overloaded(&closed("block"), 0.5), "a closed loop offers nothing");
+    let stalled_at_the_end = |outcome: &mut Measured| outcome.recording.tally.completed = COMMANDS / 100 * 98;
+    assert!(!said(&open(), stalled_at_the_end).contains(&"overloaded".to_owned()), "no queue has grown");
     // With few random arrivals, 3 missing of 400 is chance.
     let few = spec("load.arrival = 'poisson'\nload.rate = 66").points().remove(0);
-    let chance = |outcome: &mut Outcome| {
+    let chance = |outcome: &mut Measured| {
         (outcome.recording.tally.intended, outcome.recording.tally.completed) = (396, 391);
     };
     assert!(!said(&few, chance).contains(&"overloaded".to_owned()));
@@ -113,7 +123,7 @@ fn without_percentiles_no_warning_talks_of_them() {
     let mut outcome = healthy();
     outcome.recording.tally.completed /= 10;
     outcome.recording.tally.unanswered = outcome.recording.tally.intended;
-    let said = warnings(&open(), &outcome, None, [60.0, 70.0]).iter().map(ToString::to_string).collect::<String>();
+    let said = warnings(&open(), &outcome, [60.0, 70.0]).iter().map(ToString::to_string).collect::<String>();
     assert!(
         said.contains("10.0 % of the offered load completed, and none of the commands due in the window"),
         "{said}"
@@ -125,7 +135,7 @@ fn without_percentiles_no_warning_talks_of_them() {
 #[test]
 fn a_generator_that_sends_late_is_the_limit() {
     let lag = |lag_ns: u64, commands: u64| {
-        move |outcome: &mut Outcome| {
+        move |outcome: &mut Measured| {
             outcome.recording.send_lag.reset();
             outcome.recording.send_lag.record_n(2_000, COMMANDS - commands).expect("in range");
             outcome.recording.send_lag.record_n(lag_ns, commands).expect("in range");
@@ -137,7 +147,7 @@ fn a_generator_that_sends_late_is_the_limit() {
     let linger = spec(&format!("load.rate = {PER_SECOND}\nbatch.linger = '20us'")).points().remove(0);
     assert_eq!(said(&linger, lag(65_000, COMMANDS / 50)), [""; 0], "what was asked to wait is not late");
     assert_eq!(said(&linger, lag(75_000, COMMANDS / 50)), ["generator_limited"]);
-    let slow_system = |outcome: &mut Outcome| {
+    let slow_system = |outcome: &mut Measured| {
         lag(60_000, COMMANDS / 50)(outcome);
         outcome.recording.response.reset();
         outcome.recording.response.record_n(1_000_000, COMMANDS).expect("in range");
@@ -148,7 +158,7 @@ fn a_generator_that_sends_late_is_the_limit() {
 /// The lags and response times of the quickstart, measured on two shared cores that were otherwise idle.
 #[test]
 fn a_wake_up_that_all_commands_wait_for_is_no_doubt() {
-    let idle_machine = |outcome: &mut Outcome| {
+    let idle_machine = |outcome: &mut Measured| {
         let (response, lag) = (&mut outcome.recording.response, &mut outcome.recording.send_lag);
         response.reset();
         lag.reset();
@@ -165,7 +175,7 @@ fn a_wake_up_that_all_commands_wait_for_is_no_doubt() {
 fn a_late_generator_names_the_percentiles_that_are_its_own() {
     let mut outcome = healthy();
     outcome.recording.send_lag.record_n(60_000, COMMANDS / 20).expect("in range");
-    let said = warnings(&open(), &outcome, None, [60.0; 2]).into_iter().map(|warning| warning.to_string());
+    let said = warnings(&open(), &outcome, [60.0; 2]).into_iter().map(|warning| warning.to_string());
     let reason = said.into_iter().find(|text| text.starts_with("generator_limited: ")).expect("it is late");
     assert_eq!(reason, "generator_limited: commands were sent late by 60.0 us of a p99 of 100 us");
 }
@@ -178,9 +188,9 @@ fn fault(at_s: i64, kind: EventKind, node: u32) -> Event {
 fn a_missing_majority_is_not_called_overloaded() {
     let text = |events: Vec<Event>| {
         let mut outcome = healthy();
-        outcome.recording.tally.completed = COMMANDS / 2;
+        fall_behind(&mut outcome, 0.5);
         outcome.events.extend(events);
-        let said = warnings(&open(), &outcome, None, [60.0; 2]).into_iter().map(|warning| warning.to_string());
+        let said = warnings(&open(), &outcome, [60.0; 2]).into_iter().map(|warning| warning.to_string());
         said.into_iter()
             .find(|text| text.starts_with("overloaded") || text.starts_with("no_majority"))
             .expect("a doubt")
@@ -202,7 +212,7 @@ fn a_leader_without_a_successor_has_not_moved() {
 fn a_mover_without_cpu_time_left_or_room_is_the_limit() {
     let moved = |share: f64, overrun: u64| {
         let cpu_ns = (share * (SECONDS * INTERVAL_NS) as f64) as u64;
-        move |outcome: &mut Outcome| {
+        move |outcome: &mut Measured| {
             outcome.packets = Some(PacketsReport { links: Vec::new(), effort: Some(Effort { cpu_ns, overrun }) });
         }
     };
@@ -217,7 +227,7 @@ fn a_mover_without_cpu_time_left_or_room_is_the_limit() {
 #[test]
 fn a_generator_without_cpu_time_left_is_the_limit() {
     let busy = |share: f64| {
-        move |outcome: &mut Outcome| outcome.clients.busiest_cpu_ns = (outcome.window_ns as f64 * share) as u64
+        move |outcome: &mut Measured| outcome.clients.busiest_cpu_ns = (outcome.window_ns as f64 * share) as u64
     };
     assert_eq!(said(&closed("block"), busy(0.95)), ["generator_limited"]);
     assert_eq!(said(&closed("block"), busy(0.85)), [""; 0]);
@@ -257,7 +267,7 @@ fn each_problem_has_its_warning() {
     assert_eq!(said(&open(), |outcome| outcome.clients.counters.dropped_frames = 1), ["dropped_frames"]);
     assert_eq!(said(&open(), |outcome| outcome.replicas.counters.strangers = 1), ["disturbed"]);
     assert_eq!(said(&open(), |outcome| outcome.clients.counters.lost_connections = 1), ["disturbed"]);
-    assert_eq!(said(&open(), |outcome| outcome.totals[0].malformed = 1), ["disturbed"]);
+    assert_eq!(said(&open(), |outcome| outcome.totals[0].malformed = 1), ["disturbed", "malformed_frames"]);
     assert_eq!(said(&open(), |outcome| outcome.events[0].at_ns = 5), ["leader_changed"]);
     assert_eq!(said(&open(), |outcome| outcome.cores = 1), ["shared_cores"]);
     let cases = [("block", "own", false), ("yield", "own", false), ("spin", "own", true), ("spin", "shared", false)];
@@ -265,8 +275,10 @@ fn each_problem_has_its_warning() {
         let config = format!(
             "load.arrival = 'closed'\ncluster = {{ transport = 'mem', wait = '{wait}', threads = '{threads}' }}"
         );
-        let (point, shared) = (spec(&config).points().remove(0), Outcome { cores: 1, ..healthy() });
-        let said: Vec<_> = warnings(&point, &shared, None, [60.0; 2]).iter().map(ToString::to_string).collect();
+        let point = spec(&config).points().remove(0);
+        let mut shared = healthy();
+        shared.cores = 1;
+        let said: Vec<_> = warnings(&point, &shared, [60.0; 2]).iter().map(ToString::to_string).collect();
         let shared = said.iter().find(|said| said.starts_with("shared_cores: ")).expect("it is");
         assert_eq!(shared.contains("\"yield\""), advised, "{wait}: {shared}");
     }
@@ -275,7 +287,7 @@ fn each_problem_has_its_warning() {
     };
     assert_eq!([busy(0.48, 0.0), busy(0.0, 0.12)], [["busy_machine"], ["busy_machine"]]);
     assert_eq!(busy(0.05, 0.05), [""; 0]);
-    let moved = warnings(&open(), &healthy(), None, [60.0, 300.0]);
+    let moved = warnings(&open(), &healthy(), [60.0, 300.0]);
     assert!(moved.iter().any(|warning| warning.to_string().starts_with("cores_moved: ")));
 }
 
@@ -285,7 +297,7 @@ fn a_link_that_is_longer_than_it_was_to_be_is_noticed() {
         let regions = "round_trips = 'a-b 1ms, a-c 1ms, b-c 1ms'";
         spec(&format!("[network]\nemulation = 'shape'\nclient_delay = '{delay}'\n{regions}")).points().remove(0)
     };
-    let late = |outcome: &mut Outcome| outcome.lateness.record_n(45_000, 1000).expect("in range");
+    let late = |outcome: &mut Measured| outcome.lateness.record_n(45_000, 1000).expect("in range");
     assert_eq!(said(&shaped("400us"), late), ["coarse_link"]);
     assert_eq!(said(&shaped("500us"), late), [""; 0], "half of a round trip is as short");
     assert_eq!(said(&shaped("0us"), late), [""; 0], "what is no way is not to be kept to");
@@ -296,7 +308,7 @@ fn percentiles_with_too_few_samples_are_named() {
     let mut outcome = healthy();
     outcome.recording.response.reset();
     outcome.recording.response.record_n(100_000, 1000).expect("in range");
-    let said = warnings(&open(), &outcome, None, [0.0; 2]);
+    let said = warnings(&open(), &outcome, [0.0; 2]);
     let text = said.iter().map(ToString::to_string).find(|text| text.starts_with("too_few_samples: "));
     assert_eq!(text.as_deref(), Some("too_few_samples: p99.9, p99.99 from 1000 commands"));
 }

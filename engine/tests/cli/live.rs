@@ -9,7 +9,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Instant;
 
-use quorumbench_harness::cluster::{self, DriveError, Extras, Outcome, Phase};
+use quorumbench_harness::cluster::{self, DriveError, Extras, Measured, Phase};
 use quorumbench_node::measure::live::{Gauge, Live};
 use quorumbench_testing::wait_until;
 use rustix::process::Signal;
@@ -23,7 +23,7 @@ fn watched(
     live: &Arc<Live>,
     interrupted: &AtomicBool,
     progress: &mut dyn FnMut(Phase),
-) -> Result<Outcome, DriveError> {
+) -> Result<Measured, DriveError> {
     cluster::set_program(support::desk::PROGRAM);
     let spec = spec(&format!(
         "cluster = {{ protocol = 'echo', replicas = 1, {place} }}
@@ -31,8 +31,7 @@ fn watched(
         run = {{ warmup = '0ms', {run} }}"
     ));
     let extras = Extras { live: Some(Arc::clone(live)), ..Extras::default() };
-    let measured = cluster::measure_with(&spec.points()[0], spec.run(), 1, &[], extras, interrupted, progress);
-    measured.map(|(outcome, _)| outcome)
+    cluster::measure(&spec.points()[0], spec.run(), 1, &[], extras, interrupted, progress)
 }
 
 #[test]

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use quorumbench_harness::cluster::{EventKind, Fault, FaultKind, Outcome, Target};
+use quorumbench_harness::cluster::{EventKind, Fault, FaultKind, Measured, Target};
 
 use crate::support::desk::{Desk, fails};
 use crate::support::measure;
@@ -11,7 +11,7 @@ use crate::support::story::Story;
 const MS: u64 = 1_000_000;
 
 /// Measures one command per millisecond, each answered after 2 ms, until 100 are answered.
-fn paced(duration: &str, faults: &[Fault]) -> Outcome {
+fn paced(duration: &str, faults: &[Fault]) -> Measured {
     measure(&config(duration), faults)
 }
 
@@ -29,7 +29,7 @@ fn ms(milliseconds: u64) -> Duration {
 }
 
 /// Returns the first event of a kind in the window, in milliseconds.
-fn first_ms(outcome: &Outcome, name: &str) -> u64 {
+fn first_ms(outcome: &Measured, name: &str) -> u64 {
     let event = outcome.events.iter().find(|event| event.at_ns >= 0 && event.kind.name() == name);
     event.unwrap_or_else(|| panic!("no {name} in {:?}", outcome.events)).at_ns.cast_unsigned() / MS
 }

@@ -7,12 +7,12 @@ use std::time::Duration;
 
 use crate::support::desk::program;
 use quorumbench_harness::check::witness::{Asked, Trace};
-use quorumbench_harness::cluster::{EventKind, Fault, FaultKind, Outcome};
+use quorumbench_harness::cluster::{EventKind, Fault, FaultKind, Measured};
 use quorumbench_harness::spec::MachineName;
 use support::checked::{CONFIG, NULL, checked};
 use support::{PATIENT, points_on_disk, set_arguments};
 
-fn leader_dies(transport: &str, more: &[&str]) -> (Outcome, Trace) {
+fn leader_dies(transport: &str, more: &[&str]) -> (Measured, Trace) {
     let fault = Fault::new(Duration::ZERO, FaultKind::Kill).lasting(Duration::from_millis(1));
     let transport = format!("transport={transport}");
     let (outcome, trace) = checked(&[&[&*transport], more].concat(), &[fault]);

@@ -8,7 +8,7 @@ use std::sync::atomic::AtomicBool;
 use std::thread;
 
 use quorumbench_cli::run::{self, Experiment, NoObserver};
-use quorumbench_harness::results::PointResult;
+use quorumbench_harness::results::PointRecord;
 use quorumbench_harness::spec::Spec;
 use rustix::thread::{CpuSet, sched_getaffinity, sched_setaffinity};
 use serde_json::Value as Json;
@@ -33,16 +33,17 @@ fn on_cores<T: Send>(cores: usize, work: impl FnOnce() -> T + Send) -> (T, usize
 }
 
 /// Measures and checks one point on at most `cores` cores. Returns it with the number of cores that it had.
-fn run_on(cores: usize, config: &str, set: &[&str]) -> (PointResult, usize) {
+fn run_on(cores: usize, config: &str, set: &[&str]) -> (PointRecord, usize) {
     let spec = spec_with(config, &[], set);
     on_cores(cores, || {
         let out = tempfile::tempdir().expect("a temporary folder");
         let config = Path::new("shared.toml");
         let experiment = Experiment { spec: &spec, config, out: out.path(), command_line: Vec::new(), check: true };
-        let mut finished = run::run(&experiment, &AtomicBool::new(false), &mut NoObserver).expect("it runs");
+        let finished = run::run(&experiment, &AtomicBool::new(false), &mut NoObserver).expect("it runs");
         assert!(finished.failure.is_none(), "{set:?}: {:?}", finished.failure);
-        support::assert_no_hang(finished.points[0].window_ns);
-        finished.points.remove(0)
+        let point: PointRecord = support::lines(&finished).remove(0);
+        support::assert_no_hang(point.window_ns);
+        point
     })
 }
 
@@ -80,7 +81,7 @@ fn nodes_share_threads_over_sockets_and_in_every_way_to_wait() {
 }
 
 /// Runs a sweep on one core, with a thread for each node. Returns the output and the stored points.
-fn sweep(set: &[&str]) -> (Said, Vec<PointResult>) {
+fn sweep(set: &[&str]) -> (Said, Vec<PointRecord>) {
     let desk = Desk::new(&CONFIG.replace("threads = 'shared', ", ""));
     let mut command = desk.command(&[&["run", "x.toml", "-q", "-v"], &support::set_arguments(set)[..]].concat());
     let (said, _) = on_cores(1, || Said::from(command.output().expect("the program")));

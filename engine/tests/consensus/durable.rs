@@ -8,7 +8,7 @@ use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
 use quorumbench_harness::check::witness::{Claim, Trace};
-use quorumbench_harness::cluster::{self, EventKind, Fault, FaultKind, Outcome, Target};
+use quorumbench_harness::cluster::{self, EventKind, Extras, Fault, FaultKind, Measured, Target};
 use quorumbench_harness::spec::{Point, Spec};
 use support::desk::PROGRAM;
 use support::uring_works;
@@ -45,10 +45,8 @@ fn ms(milliseconds: u64) -> Duration {
 }
 
 /// Runs a point and verifies that it was linearizable.
-fn checked((spec, point): (Spec, Point), faults: &[Fault]) -> (Outcome, Trace) {
-    let never = AtomicBool::new(false);
-    let (outcome, trace) = cluster::measure_and_trace(&point, spec.run(), 1, faults, true, &never, &mut |_| ())
-        .unwrap_or_else(|error| panic!("{error}"));
+fn checked((spec, point): (Spec, Point), faults: &[Fault]) -> (Measured, Trace) {
+    let (outcome, trace) = support::traced(&point, spec.run(), 1, faults).unwrap_or_else(|error| panic!("{error}"));
     let claim = Claim::of(&point, outcome.recording.tally.completed);
     let verified = trace.verify_claim(point.cluster.machine, claim).unwrap_or_else(|breach| panic!("{breach}"));
     assert!(verified.commands > 0);
@@ -111,7 +109,8 @@ fn counters_of_a_killed_replica_are_in_the_result() {
     for placement in ["placement=threads", "placement=processes"] {
         let overrides = ["transport=tokio-tcp", "durability=page-cache", "until_answered=500", placement];
         let (spec, point) = point(folder.path(), &[&slow[..], &overrides].concat());
-        let outcome = cluster::measure(&point, spec.run(), 1, &[fault], &false.into(), &mut |_| ()).expect("it runs");
+        let outcome = cluster::measure(&point, spec.run(), 1, &[fault], Extras::default(), &false.into(), &mut |_| ())
+            .expect("it runs");
         assert!(outcome.totals[1].commands > 250, "{placement}: {:?}", outcome.totals);
         let slots = [outcome.together.slots, outcome.busiest.slots];
         assert!(slots[0] > slots[1] + 250, "{placement}: of both, and of one: {slots:?}");
@@ -166,7 +165,8 @@ fn a_folder_that_cannot_be_written_to_is_one_clear_error() {
     let file = tempfile::NamedTempFile::new().expect("a file");
     let (spec, point) = point(&file.path().join("below"), &["transport=mem"]);
     let never = AtomicBool::new(false);
-    let failed = cluster::measure(&point, spec.run(), 1, &[], &never, &mut |_| ()).expect_err("a file is no folder");
+    let failed = cluster::measure(&point, spec.run(), 1, &[], Extras::default(), &never, &mut |_| ())
+        .expect_err("a file is no folder");
     let said = failed.to_string();
     assert!(said.contains("replica") && said.contains("below"), "{said}");
 }

@@ -11,9 +11,9 @@ use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
 use hdrhistogram::serialization::interval_log::{IntervalLogIterator, LogEntry};
-use quorumbench_analysis::summary;
-use quorumbench_harness::cluster::{self, EventKind, Fault, FaultKind, Outcome};
-use quorumbench_harness::results::{Percentiles, PointResult, decode_histogram};
+use quorumbench_analysis::answer::Answer;
+use quorumbench_harness::cluster::{self, EventKind, Extras, Fault, FaultKind, Measured};
+use quorumbench_harness::results::{Percentiles, PointRecord, decode_histogram};
 use quorumbench_harness::spec::Spec;
 use support::alive::wait_until;
 use support::{manifest, measure, points_on_disk, run_spec, spec, uring_works};
@@ -48,8 +48,7 @@ fn every_protocol(transport: &str) {
     assert!(ran.finished.failure.is_none(), "{:?}", ran.finished.failure);
     let points = points_on_disk(&ran.finished.dir);
     assert_eq!(points.len(), 6);
-    let same = serde_json::to_value(&points).ok() == serde_json::to_value(&ran.finished.points).ok();
-    assert!(same, "what is on disk is what the run said");
+    support::assert_stored(&ran.finished);
     let planned: Vec<_> = spec.points().iter().map(quorumbench_harness::spec::Point::axes).collect();
     for point in &points {
         point_is_whole(point);
@@ -95,7 +94,7 @@ fn every_protocol_on_quic() {
     every_protocol("quic");
 }
 
-fn point_is_whole(point: &PointResult) {
+fn point_is_whole(point: &PointRecord) {
     assert_eq!((point.schema.as_str(), point.world.as_str()), ("quorumbench.point/1", "real"));
     let label = point.label(&["protocol", "machine"]);
     assert_eq!((point.errors, point.shed), (0, 0), "{label}: {:?} {:?}", point.warnings, point.events);
@@ -125,18 +124,21 @@ fn point_is_whole(point: &PointResult) {
 }
 
 /// Checks that a point has its true ratios to each floor below it, or else a warning that the floor was slower.
-fn ratios_are_those_to_the_floors(point: &PointResult, points: &[PointResult]) {
+fn ratios_are_those_to_the_floors(point: &PointRecord, points: &[PointRecord]) {
     let protocol = point.axis("protocol");
     assert_eq!(point.floor.is_none(), protocol == "echo");
     let Some(floor) = point.floor else { return };
     let echo = [floor.echo_throughput_ratio, floor.echo_p50_ratio, floor.echo_p99_ratio];
     let star = [floor.star_throughput_ratio, floor.star_p50_ratio, floor.star_p99_ratio];
-    let figures = |of: &PointResult| [of.completed_per_s, of.response_ns.p50 as f64, of.response_ns.p99 as f64];
+    let figures = |of: &PointRecord| [of.completed_per_s, of.response_ns.p50 as f64, of.response_ns.p99 as f64];
     for (name, ratios) in [("echo", echo), ("star", star)] {
         let is_it =
-            |other: &&PointResult| other.axis("protocol") == name && other.axis("machine") == point.axis("machine");
+            |other: &&PointRecord| other.axis("protocol") == name && other.axis("machine") == point.axis("machine");
         let theirs = figures(points.iter().find(is_it).expect("the baseline ran"));
-        let is_slow = point.warnings.iter().any(|text| text.starts_with(&format!("slow_floor: the baseline {name} ")));
+        let is_slow = point
+            .warnings
+            .iter()
+            .any(|warning| warning.to_string().starts_with(&format!("slow_floor: the baseline {name} ")));
         let expected = [0, 1, 2].map(|at| (!is_slow && protocol != name).then(|| figures(point)[at] / theirs[at]));
         assert_eq!(ratios, expected, "{protocol} to {name}");
     }
@@ -144,16 +146,16 @@ fn ratios_are_those_to_the_floors(point: &PointResult, points: &[PointResult]) {
 
 #[test]
 fn in_virtual_time_no_floor_is_slower_than_the_protocols_above_it() {
-    let points = run_spec(&everything("sim")).finished.points;
+    let points = run_spec(&everything("sim")).points();
     assert_eq!(points.len(), 6);
     for point in &points {
-        assert!(!point.warnings.concat().contains("slow_floor"), "{:?}", point.warnings);
+        assert!(!point.is_warned("slow_floor"), "{:?}", point.warnings);
         ratios_are_those_to_the_floors(point, &points);
     }
 }
 
 /// Checks that a point's time series adds up to its totals.
-fn intervals_add_up(dir: &Path, points: &[PointResult]) {
+fn intervals_add_up(dir: &Path, points: &[PointRecord]) {
     let text = std::fs::read_to_string(dir.join("intervals.csv")).expect("intervals.csv");
     let mut lines = text.lines();
     let columns: Vec<_> = lines.next().expect("a header").split(',').collect();
@@ -176,7 +178,7 @@ fn intervals_add_up(dir: &Path, points: &[PointResult]) {
 }
 
 /// Checks that the log has the header that other readers require, and the response times of every point.
-fn log_is_readable(dir: &Path, points: &[PointResult]) {
+fn log_is_readable(dir: &Path, points: &[PointRecord]) {
     let text = std::fs::read(dir.join("latency.hlog")).expect("latency.hlog");
     let lines: Vec<_> = std::str::from_utf8(&text).expect("ASCII").lines().collect();
     assert_eq!(lines[0], "#[Histogram log format version 1.3]");
@@ -196,7 +198,7 @@ fn log_is_readable(dir: &Path, points: &[PointResult]) {
         *logged.entry(tag).or_default() += decode_histogram(interval.encoded_histogram()).expect("a histogram").len();
     }
     let tag =
-        |point: &PointResult| format!("protocol={}/machine={}/response", point.axis("protocol"), point.axis("machine"));
+        |point: &PointRecord| format!("protocol={}/machine={}/response", point.axis("protocol"), point.axis("machine"));
     assert_eq!(logged, points.iter().map(|point| (tag(point), point.commands)).collect());
 }
 
@@ -223,7 +225,7 @@ fn raft(transport: &str) -> String {
 }
 
 /// Checks that every command was answered, and applied exactly once.
-fn nothing_is_lost_or_done_twice(outcome: &Outcome) {
+fn nothing_is_lost_or_done_twice(outcome: &Measured) {
     let tally = outcome.recording.tally;
     assert_eq!(tally.unanswered, 0, "{:?}", outcome.events);
     assert_eq!(outcome.recording.response.len(), tally.intended);
@@ -287,7 +289,7 @@ fn leadership_is_handed_over_and_the_result_says_so() {
     let ran = run_spec(&spec(&format!("{config}\n[[faults]]\nat = '100ms'\nkind = 'transfer'")));
     let [point] = &points_on_disk(&ran.finished.dir)[..] else { panic!("one point") };
     assert!(point.events.iter().any(|event| event.kind == "transfer" && event.at_ns >= 0), "{:?}", point.events);
-    assert!(point.warnings.iter().any(|warning| warning.starts_with("leader_changed: ")), "{:?}", point.warnings);
+    assert!(point.is_warned("leader_changed"), "{:?}", point.warnings);
     assert_eq!(point.errors, 0);
 }
 
@@ -317,7 +319,7 @@ const LOADS: [&str; 6] = [
 ];
 
 /// Runs a load, and checks that an open loop offered what its schedule says.
-fn follows_its_schedule(transport: &str, lines: &str) -> Outcome {
+fn follows_its_schedule(transport: &str, lines: &str) -> Measured {
     let common = "cluster.election_timeout = '10m'\nrun = { warmup = '20ms', duration = '2m', until_answered = 500 }";
     let outcome = measure(&format!("{lines}\ncluster.transport = '{transport}'\n{common}"), &[]);
     nothing_is_lost_or_done_twice(&outcome);
@@ -353,11 +355,10 @@ fn each_kind_of_loop_has_its_own_lines() {
         run = { warmup = '20ms', duration = '50ms' }",
     );
     let ran = run_spec(&spec);
-    let rows = summary::rows(&ran.finished.points, &spec);
-    let verdict = summary::verdict(&rows, &spec.varied());
+    let verdict = Answer::of(&support::stored_run(&ran.finished), None).expect("an answer").texts().join("\n");
     assert!(verdict.starts_with("Throughput in a closed loop: "), "{verdict}");
     assert!(verdict.contains("\np50 in an open loop: "), "{verdict}");
-    assert!(!summary::table(&rows, &spec).contains("(closed loop)"), "not all of them");
+    assert!(!support::tables(&ran.finished).contains("(closed loop)"), "not all of them");
 }
 
 /// Links have room for everything that a config allows in flight. A link that drops frames would stop a floor for good, and
@@ -395,8 +396,16 @@ fn port_in_use_alone() {
     for transport in ["uring", "tokio-tcp"] {
         let base = port - 1;
         let spec = spec(&format!("cluster.transport = '{transport}'\ncluster.base_port = {base}"));
-        let error = cluster::measure(&spec.points()[0], spec.run(), 1, &[], &AtomicBool::new(false), &mut |_| ())
-            .expect_err("the port is taken");
+        let error = cluster::measure(
+            &spec.points()[0],
+            spec.run(),
+            1,
+            &[],
+            Extras::default(),
+            &AtomicBool::new(false),
+            &mut |_| (),
+        )
+        .expect_err("the port is taken");
         let text = error.to_string();
         assert!(text.contains(&format!("cannot listen on 127.0.0.1:{port}")) && text.contains("base_port"), "{text}");
         wait_until("no thread is left", || threads() == before);
@@ -404,8 +413,8 @@ fn port_in_use_alone() {
     }
     let interrupted = AtomicBool::new(true);
     let spec = everything("tokio-tcp");
-    let error =
-        cluster::measure(&spec.points()[0], spec.run(), 1, &[], &interrupted, &mut |_| ()).expect_err("stopped");
+    let error = cluster::measure(&spec.points()[0], spec.run(), 1, &[], Extras::default(), &interrupted, &mut |_| ())
+        .expect_err("stopped");
     assert!(matches!(error, cluster::DriveError::Interrupted));
     wait_until("no thread is left", || threads() == before);
 }

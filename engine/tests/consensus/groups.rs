@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use quorumbench_cli::run::{self, Experiment};
 use quorumbench_harness::check::witness::{Claim, Trace};
-use quorumbench_harness::cluster::{self, EventKind, Fault, FaultKind, Outcome, Target};
+use quorumbench_harness::cluster::{self, EventKind, Fault, FaultKind, Measured, Target};
 use quorumbench_harness::spec::{ProtocolName, Spec};
 use support::desk::{Desk, PROGRAM};
 use support::{PATIENT, points_on_disk, uring_works};
@@ -41,12 +41,11 @@ const CONFIG: &str = "name = 'groups'
     duration = '300ms'";
 
 /// Runs and traces the only point. Verifies every group, and that each has ordered more than the clients' search.
-fn held(set: &[&str], faults: &[Fault]) -> (Outcome, Trace) {
+fn held(set: &[&str], faults: &[Fault]) -> (Measured, Trace) {
     let spec = support::spec_with(CONFIG, &[PATIENT, &["until_answered=1000"]].concat(), set);
     let [point] = &spec.points()[..] else { panic!("one point") };
     let (outcome, trace) =
-        cluster::measure_and_trace(point, spec.run(), 1, faults, true, &AtomicBool::new(false), &mut |_| ())
-            .unwrap_or_else(|error| panic!("{set:?}: {error}"));
+        support::traced(point, spec.run(), 1, faults).unwrap_or_else(|error| panic!("{set:?}: {error}"));
     support::assert_no_hang(outcome.window_ns);
     let claim = Claim::of(point, outcome.recording.tally.completed);
     trace
@@ -60,7 +59,7 @@ fn held(set: &[&str], faults: &[Fault]) -> (Outcome, Trace) {
 }
 
 /// Like [`held`], and checks that every command sent was ordered.
-fn checked(set: &[&str], faults: &[Fault]) -> (Outcome, Trace) {
+fn checked(set: &[&str], faults: &[Fault]) -> (Measured, Trace) {
     let (outcome, trace) = held(set, faults);
     let asked = trace.clients.iter().flat_map(|client| &client.asked);
     let commands: u64 = asked.map(|asked| u64::from(asked.commands)).sum();

@@ -1,6 +1,7 @@
 //! A replica that is behind at the end of a point fails it only if the replica is slow.
 
 use crate::support::{run_spec, spec};
+use quorumbench_harness::results::PointWarning;
 
 const LOSSY: &str = "cluster.election_timeout = '1s'\ncluster.heartbeat = '100ms'
     network = { delay = '25ms', client_delay = '1ms', loss = 0.01 }
@@ -9,8 +10,8 @@ const LOSSY: &str = "cluster.election_timeout = '1s'\ncluster.heartbeat = '100ms
 
 /// Returns the codes of the warnings about lag, over all points of a config.
 fn codes(config: &str) -> Vec<String> {
-    let points = run_spec(&spec(&format!("cluster.transport = 'sim'\n{config}"))).finished.points;
-    let codes = points.iter().flat_map(|point| &point.warnings).filter_map(|warning| warning.split(':').next());
+    let points = run_spec(&spec(&format!("cluster.transport = 'sim'\n{config}"))).points();
+    let codes = points.iter().flat_map(|point| &point.warnings).map(PointWarning::code);
     codes.filter(|code| code.starts_with("replica_")).map(str::to_owned).collect()
 }
 

@@ -16,7 +16,7 @@ use std::sync::OnceLock;
 use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
-use quorumbench_harness::cluster::{self, DriveError, EventKind, Fault, FaultKind, Outcome, Target};
+use quorumbench_harness::cluster::{self, DriveError, EventKind, Extras, Fault, FaultKind, Measured, Target};
 use quorumbench_harness::remote::{self, Connected, HostList};
 use quorumbench_protocols::NodeId;
 use rustix::process::{Pid, Signal, kill_process, kill_process_group};
@@ -164,7 +164,7 @@ fn a_result_looks_the_same_as_with_threads() {
 }
 
 /// Runs and traces three replicas and three clients in processes.
-fn with_faults(set: &[&str], faults: &[Fault]) -> Outcome {
+fn with_faults(set: &[&str], faults: &[Fault]) -> Measured {
     checked(&[&[placed(), "transport=tokio-tcp"], set].concat(), faults).0
 }
 
@@ -214,8 +214,15 @@ fn no_replica_comes_back_blank() {
     for protocol in ["raft", "echo"] {
         let placement = placed().trim_start_matches("placement=");
         let spec = support::spec(&format!("[cluster]\nprotocol = '{protocol}'\nplacement = '{placement}'"));
-        let measured =
-            cluster::measure(&spec.points()[0], spec.run(), 1, &faults, &AtomicBool::new(false), &mut |_| ());
+        let measured = cluster::measure(
+            &spec.points()[0],
+            spec.run(),
+            1,
+            &faults,
+            Extras::default(),
+            &AtomicBool::new(false),
+            &mut |_| (),
+        );
         assert!(matches!(measured, Err(DriveError::Blank)), "{protocol}: {measured:?}");
     }
 }

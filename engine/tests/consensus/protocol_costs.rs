@@ -5,13 +5,12 @@ use crate::support;
 
 use std::fmt::Write as _;
 use std::path::Path;
-use std::sync::atomic::AtomicBool;
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
 use quorumbench_harness::check::witness::Asked;
-use quorumbench_harness::cluster::{self, Fault, FaultKind};
-use quorumbench_harness::results::PointResult;
+use quorumbench_harness::cluster::{Fault, FaultKind};
+use quorumbench_harness::results::PointRecord;
 use quorumbench_harness::spec::{Batch, ProtocolName, Spec};
 use quorumbench_protocols::Head;
 use support::{run_spec, spec};
@@ -142,8 +141,8 @@ fn steady(outstanding: usize, duration: &str, notice: &str) -> Spec {
 
 #[test]
 fn messages_bytes_and_round_trips_are_what_the_papers_say() {
-    let alone = run_spec(&steady(1, "2s", "auto")).finished.points;
-    let full = run_spec(&steady(WINDOW, "120ms", "auto")).finished.points;
+    let alone = run_spec(&steady(1, "2s", "auto")).points();
+    let full = run_spec(&steady(WINDOW, "120ms", "auto")).points();
     let mut formulas = String::new();
     for protocol in protocols() {
         let Arithmetic { messages, bodies, round_trips, .. } = arithmetic(protocol);
@@ -166,7 +165,7 @@ fn messages_bytes_and_round_trips_are_what_the_papers_say() {
 
 #[test]
 fn a_notice_of_each_commit_costs_every_protocol_the_same() {
-    let points = run_spec(&steady(1, "500ms", "immediate")).finished.points;
+    let points = run_spec(&steady(1, "500ms", "immediate")).points();
     for protocol in [ProtocolName::Raft, ProtocolName::MultiPaxos, ProtocolName::Zab, ProtocolName::Star] {
         for replicas in REPLICAS {
             let messages = point(&points, protocol, replicas).cost.messages_per_slot.expect("slots");
@@ -179,7 +178,7 @@ fn a_notice_of_each_commit_costs_every_protocol_the_same() {
 /// carry the decision. ZAB still sends a separate COMMIT.
 #[test]
 fn waiting_batches_piggyback_decisions() {
-    let points = run_spec(&steady(2 * WINDOW, "120ms", "immediate")).finished.points;
+    let points = run_spec(&steady(2 * WINDOW, "120ms", "immediate")).points();
     for replicas in REPLICAS {
         let messages = |protocol| point(&points, protocol, replicas).cost.messages_per_slot.expect("slots");
         let computed = |protocol| (arithmetic(protocol).messages.of)(replicas as f64, WINDOW as f64);
@@ -188,8 +187,8 @@ fn waiting_batches_piggyback_decisions() {
     }
 }
 
-fn point(points: &[PointResult], protocol: ProtocolName, replicas: usize) -> &PointResult {
-    let is_it = |point: &&PointResult| point.axis("protocol") == protocol.name() && point.axes["replicas"] == replicas;
+fn point(points: &[PointRecord], protocol: ProtocolName, replicas: usize) -> &PointRecord {
+    let is_it = |point: &&PointRecord| point.axis("protocol") == protocol.name() && point.axes["replicas"] == replicas;
     points.iter().find(is_it).expect("every protocol and size was run")
 }
 
@@ -206,12 +205,12 @@ fn assert_agree(measured: f64, computed: f64) {
 fn competing_proposers_take_rounds() {
     const PROPOSERS: [usize; 4] = [1, 2, 3, 5];
     let config = Path::new(env!("CARGO_MANIFEST_DIR")).join("../bench-configs/paxos-duel.toml");
-    let points = run_spec(&Spec::load(&config, &["repetitions=1".into()]).expect("a bundled config")).finished.points;
+    let points = run_spec(&Spec::load(&config, &["repetitions=1".into()]).expect("a bundled config")).points();
     let mut measured = String::new();
     for backoff in ["100us", "400us", "2ms"] {
         let mut row = format!("| {backoff} |");
         for proposers in PROPOSERS {
-            let is_it = |point: &&PointResult| {
+            let is_it = |point: &&PointRecord| {
                 point.axis("backoff") == backoff && point.axes["proposers"] == proposers && point.axes["replicas"] == 5
             };
             let cost = points.iter().find(is_it).expect("it was run").cost;
@@ -254,9 +253,7 @@ fn silence(spec: &Spec, seed: u64) -> Option<f64> {
     // The times of death are spread over the time between two commands.
     let at = Duration::from_millis(100) + GAP * seed as u32 / DEATHS as u32;
     let dies = Fault::new(at, FaultKind::PowerOff);
-    let (outcome, trace) =
-        cluster::measure_and_trace(point, spec.run(), seed, &[dies], true, &AtomicBool::new(false), &mut |_| ())
-            .expect("it runs");
+    let (outcome, trace) = support::traced(point, spec.run(), seed, &[dies]).expect("it runs");
     trace.verify(point.cluster.machine).expect("what was answered survives");
     let answered = trace.clients.iter().flat_map(|client| &client.asked).map(|asked| asked.answered_ns);
     let mut answered: Vec<_> = answered.filter(|&at| at != Asked::UNANSWERED).collect();

@@ -4,7 +4,7 @@ use crate::support;
 
 use std::time::Duration;
 
-use quorumbench_harness::cluster::{Fault, FaultKind, Outcome, Target};
+use quorumbench_harness::cluster::{Fault, FaultKind, Measured, Target};
 use quorumbench_harness::spec::{ProtocolName, ReadsMode};
 use quorumbench_simulator::{Scenario, ScenarioOverrides, protocols};
 use support::checked::checked;
@@ -14,12 +14,12 @@ use support::story::Story;
 const PROTOCOLS: [&str; 2] = ["protocol=raft", "protocol=multipaxos"];
 
 /// Runs and checks replicas that are 1 ms apart and 5 ms from their clients.
-fn far(set: &[&str], faults: &[Fault]) -> Outcome {
+fn far(set: &[&str], faults: &[Fault]) -> Measured {
     checked(&[&["transport=sim", "delay=1ms", "client_delay=5ms"], set].concat(), faults).0
 }
 
 /// Returns the longest response time in whole milliseconds.
-fn longest_ms(outcome: &Outcome) -> u64 {
+fn longest_ms(outcome: &Measured) -> u64 {
     outcome.recording.response.max() / 1_000_000
 }
 

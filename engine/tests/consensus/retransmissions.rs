@@ -1,6 +1,6 @@
 //! Protocols and clients send again only what is lost, so that no queue keeps itself alive.
 
-use quorumbench_harness::cluster::Outcome;
+use quorumbench_harness::cluster::{Extras, Measured};
 
 use crate::support::{run_spec, spec};
 
@@ -13,22 +13,23 @@ cluster.transport = 'sim'
 load.payload = '1KB'
 ";
 
-fn measure(settings: &str, factor: u32) -> Outcome {
+fn measure(settings: &str, factor: u32) -> Measured {
     let spec = spec(&format!("{}{settings}", CONFIG.replace("FACTOR", &factor.to_string())));
     let point = &spec.points()[0];
     let never = std::sync::atomic::AtomicBool::new(false);
-    quorumbench_harness::cluster::measure(point, spec.run(), 1, point.faults(), &never, &mut |_| ()).expect("it runs")
+    quorumbench_harness::cluster::measure(point, spec.run(), 1, point.faults(), Extras::default(), &never, &mut |_| ())
+        .expect("it runs")
 }
 
 /// Checks that the last seconds after a burst are like those without one, and that few bytes were sent twice.
 #[track_caller]
 fn assert_recovers(settings: &str, most_bytes: f64) {
     let [calm, burst] = [1, 40].map(|factor| measure(settings, factor));
-    let last_p50 = |outcome: &Outcome| {
+    let last_p50 = |outcome: &Measured| {
         let last = outcome.recording.intervals.iter().rev().take(5);
         last.map(|interval| interval.response.value_at_quantile(0.5) as f64).sum::<f64>()
     };
-    let bytes = |outcome: &Outcome| {
+    let bytes = |outcome: &Measured| {
         let sent: u64 = outcome.totals.iter().map(|stats| stats.message_bytes).sum();
         sent as f64 / outcome.recording.tally.intended as f64
     };
@@ -83,7 +84,7 @@ fn a_long_round_trip_or_a_slow_disk_multiplies_no_bytes() {
             run = {{ warmup = '1s', duration = '5s' }}
             {slow}"
         );
-        for point in run_spec(&spec(&config)).finished.points {
+        for point in run_spec(&spec(&config)).points() {
             let copies = point.cost.wire_bytes_per_command / 4000.0;
             assert!((2.8..3.4).contains(&copies), "{slow}, {}: {copies}", point.axis("protocol"));
         }

@@ -3,7 +3,8 @@
 use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
-use quorumbench_harness::cluster::{self, Event, EventKind, Fault, FaultKind, Outcome};
+use quorumbench_harness::cluster::{self, Event, EventKind, Extras, Fault, FaultKind, Measured};
+use quorumbench_harness::results::PointRecord;
 use quorumbench_harness::spec::Spec;
 
 use crate::support;
@@ -19,22 +20,23 @@ cost = { turn = '0us', frame = '0us', kib = '0us' }
 run = { warmup = '500ms', duration = '2s' }
 ";
 
-fn measure_with(config: &str, seed: u64, set: &[&str]) -> Outcome {
+fn measure_with(config: &str, seed: u64, set: &[&str]) -> Measured {
     measure_through(config, seed, set, &[])
 }
 
-fn measure_through(config: &str, seed: u64, set: &[&str], faults: &[Fault]) -> Outcome {
+fn measure_through(config: &str, seed: u64, set: &[&str], faults: &[Fault]) -> Measured {
     let set: Vec<String> = set.iter().map(ToString::to_string).collect();
     let spec = Spec::parse(config, "virtual.toml", &set).expect("a valid config");
     let point = &spec.points()[0];
-    cluster::measure(point, spec.run(), seed, faults, &AtomicBool::new(false), &mut |_| ()).expect("it runs")
+    cluster::measure(point, spec.run(), seed, faults, Extras::default(), &AtomicBool::new(false), &mut |_| ())
+        .expect("it runs")
 }
 
-fn measure(set: &[&str]) -> Outcome {
+fn measure(set: &[&str]) -> Measured {
     measure_with(ONE_AT_A_TIME, 1, set)
 }
 
-fn p50_ms(outcome: &Outcome) -> f64 {
+fn p50_ms(outcome: &Measured) -> f64 {
     outcome.recording.response.value_at_quantile(0.5) as f64 / 1e6
 }
 
@@ -311,7 +313,8 @@ fn a_point_stands_over_the_floors_that_have_its_leader() {
         ["protocol=[echo,star,raft]", "leader=[0,1,2]", "round_trips=a-b 10ms, a-c 30ms, b-c 20ms", "client_delay=1ms"];
     let out = tempfile::tempdir().expect("a folder");
     let finished = support::run_into(&support::spec_with(ONE_AT_A_TIME, &[], &set), out.path());
-    let of_raft = finished.points.iter().filter(|point| point.axes["protocol"] == "raft");
+    let points: Vec<PointRecord> = support::lines(&finished);
+    let of_raft = points.iter().filter(|point| point.axes["protocol"] == "raft");
     let ratios: Vec<_> =
         of_raft.map(|point| point.floor.and_then(|floor| floor.echo_p50_ratio.and(floor.star_p50_ratio))).collect();
     assert!(

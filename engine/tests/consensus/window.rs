@@ -1,6 +1,6 @@
 //! Neither the default window nor the client's spacing shows in the figures, and a window that is set adds no queue.
 
-use quorumbench_harness::results::PointResult;
+use quorumbench_harness::results::PointRecord;
 use quorumbench_protocols::Prng;
 
 use crate::support::desk::{Desk, whole};
@@ -45,7 +45,7 @@ fn draw(prng: &mut Prng, payloads: &[u64]) -> Drawn {
     }
 }
 
-fn is_default(point: &PointResult) -> bool {
+fn is_default(point: &PointRecord) -> bool {
     !point.axes.contains_key("window")
 }
 
@@ -60,7 +60,7 @@ fn no_window_answers_a_twentieth_sooner_than_the_default() {
             (max_throughput * between(&mut prng, 10.0, 700.0) / 1000.0).min(2e9 / commit_us).min(500_000.0).ceil();
         let duration_us = (50.0 * commit_us).max(20_000e6 / rate).round();
         let run = format!("load.rate = {rate}\nrun = {{ warmup = '{duration_us}us', duration = '{duration_us}us' }}");
-        let points = run_spec(&spec(&format!("{settings}{run}"))).finished.points;
+        let points = run_spec(&spec(&format!("{settings}{run}"))).points();
         let default = points.iter().find(|point| is_default(point)).expect("it is in the list").response_ns;
         for point in points.iter().filter(|point| point.errors == 0) {
             let ratios = [(default.p50, point.response_ns.p50), (default.p99, point.response_ns.p99)];
@@ -97,7 +97,7 @@ fn a_window_adds_its_share_of_a_round_trip_at_every_rate() {
         load = { arrival = ['constant', 'poisson'], rate = [300, 500, 700, 2000, 5000] }
         batch.window = [0, 8, 32, 128, 256]
         run = { warmup = '1s', duration = '1s' }";
-    for point in run_spec(&spec(config)).finished.points {
+    for point in run_spec(&spec(config)).points() {
         let places = point.axes.get("window").and_then(serde_json::Value::as_f64).unwrap_or(64.0);
         let most_ns = 70.2e6 * (1.0 + 1.2 / places);
         assert!((point.response_ns.p99 as f64) < most_ns, "{:?}: {}", point.axes, point.response_ns.p99);

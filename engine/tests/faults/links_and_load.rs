@@ -1,6 +1,6 @@
 //! Faults of links, regions and load, and faults as axes, in virtual time.
 
-use quorumbench_harness::results::PointResult;
+use quorumbench_harness::results::PointRecord;
 use quorumbench_harness::spec::{FaultKind, Spec};
 
 use crate::support::story::Story;
@@ -22,11 +22,11 @@ fn parse(faults: &str, set: &[&str]) -> Spec {
     Spec::parse(&format!("{CLUSTER}faults = [{faults}]"), "x.toml", &set).expect("a valid config")
 }
 
-fn gap_ms(point: &PointResult) -> u64 {
+fn gap_ms(point: &PointRecord) -> u64 {
     point.faults[0].gap_ns.expect("the fault began") / MS
 }
 
-fn nodes_of(point: &PointResult, event: &str) -> Vec<u32> {
+fn nodes_of(point: &PointRecord, event: &str) -> Vec<u32> {
     point.events.iter().filter(|line| line.kind == event).map(|line| line.node).collect()
 }
 

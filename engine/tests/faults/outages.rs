@@ -1,6 +1,6 @@
 //! Outages in virtual time: their figures are the protocol's, and not those of the client, its timers or the model.
 
-use quorumbench_harness::results::PointResult;
+use quorumbench_harness::results::PointRecord;
 
 use crate::support::story::Story;
 
@@ -16,12 +16,8 @@ fn through(faults: &str, set: &[&str]) -> Story {
 }
 
 /// Returns the longest gap between answers after the first fault.
-fn gap_ms(point: &PointResult) -> u64 {
+fn gap_ms(point: &PointRecord) -> u64 {
     point.faults[0].gap_ns.expect("the fault began") / MS
-}
-
-fn warns(point: &PointResult, name: &str) -> bool {
-    point.warnings.iter().any(|warning| warning.starts_with(name))
 }
 
 #[test]
@@ -114,7 +110,7 @@ fn a_far_leader_works_off_the_backlog_with_the_default_window() {
 #[test]
 fn a_window_that_keeps_a_far_replica_behind_is_named() {
     let ran = through("", &["round_trips=a-b 1ms, a-c 200ms, b-c 200ms", "batch.commands=1", "batch.window=[2,32]"]);
-    assert_eq!(["2", "32"].map(|window| warns(ran.at("window", window), "window_limited")), [true, false]);
+    assert_eq!(["2", "32"].map(|window| ran.at("window", window).is_warned("window_limited")), [true, false]);
 }
 
 #[test]
@@ -123,7 +119,7 @@ fn proposers_that_a_fault_adds_are_named() {
     let cut = through("{ at = '200ms', kind = 'cut', from = 0, to = 'clients' }", &set);
     let split =
         through("{ at = '200ms', kind = 'split', target = 0, for = '100ms', every = '300ms', times = 8 }", &set);
-    assert_eq!([&cut, &split].map(|ran| warns(&ran.points[0], "more_proposers")), [false, true], "{}", split.said);
+    assert_eq!([&cut, &split].map(|ran| ran.points[0].is_warned("more_proposers")), [false, true], "{}", split.said);
 }
 
 #[test]
@@ -170,7 +166,7 @@ fn nothing_is_back_after_the_majority_has_died() {
     let ran = through("{ at = '1s', kind = 'kill', target = [1, 2] }", &["load.timeout=[498ms,500ms]"]);
     for point in &ran.points {
         assert_eq!((point.faults[0].throughput_back_ns, point.faults[0].p99_back_ns), (None, None));
-        assert!(!warns(point, "littles_law"), "{:?}", point.warnings);
+        assert!(!point.is_warned("littles_law"), "{:?}", point.warnings);
     }
 }
 
@@ -272,7 +268,7 @@ fn a_leader_that_only_renews_its_ballot_is_no_new_leader() {
     for point in through("{ at = '1s', kind = ['pause', 'partition', 'kill'], target = 2, for = '1s' }", &set).points {
         let has_changed = point.events.iter().any(|event| event.kind == "leader" && event.node != 0);
         assert_eq!(
-            [warns(&point, "leader_changed"), point.faults[0].leader_ns.is_some()],
+            [point.is_warned("leader_changed"), point.faults[0].leader_ns.is_some()],
             [has_changed; 2],
             "{:?}",
             point.events

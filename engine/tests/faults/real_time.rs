@@ -9,9 +9,8 @@ use crate::support;
 use std::path::Path;
 use std::sync::atomic::AtomicBool;
 
-use quorumbench_analysis::summary;
 use quorumbench_cli::run::{self, Experiment};
-use quorumbench_harness::results::{FaultLine, PointResult};
+use quorumbench_harness::results::{FaultLine, PointRecord};
 use quorumbench_harness::spec::Spec;
 use support::{manifest, points_on_disk, uring_works};
 
@@ -47,7 +46,7 @@ fn config_with(transport: &str, faults: &str, set: &[String]) -> Spec {
 }
 
 /// Runs a config with `--check`, and reads back the only point.
-fn ran(spec: &Spec) -> PointResult {
+fn ran(spec: &Spec) -> PointRecord {
     let out = tempfile::tempdir().expect("a temporary folder");
     let config = Path::new("faults.toml");
     let experiment = Experiment { spec, config, out: out.path(), command_line: vec!["test".into()], check: true };
@@ -55,16 +54,16 @@ fn ran(spec: &Spec) -> PointResult {
         run::run(&experiment, &AtomicBool::new(false), &mut run::NoObserver).expect("the folder can be made");
     assert!(finished.failure.is_none(), "{:?}", finished.failure);
     assert_eq!(manifest(&finished.dir)["spec"]["faults"][0]["at"], "20ms");
-    let table = summary::fault_table(&summary::rows(&finished.points, spec), spec).expect("there were faults");
-    assert!(table.contains("downtime") && table.contains(&finished.points[0].faults[0].kind), "{table}");
-    let [point] = &points_on_disk(&finished.dir)[..] else { panic!("one point") };
+    let [point] = points_on_disk(&finished.dir).try_into().expect("one point");
+    let table = support::tables(&finished);
+    assert!(table.contains("downtime") && table.contains(&point.faults[0].kind), "{table}");
     assert_eq!(point.errors, 0, "{:?}", point.events);
     assert!(point.checked && point.checked_commands >= point.commands, "every command was verified");
-    point.clone()
+    point
 }
 
 /// Runs a single fault on each available transport, and checks that it did not happen too early.
-fn each(faults: &str, see: impl Fn(&FaultLine, &PointResult)) {
+fn each(faults: &str, see: impl Fn(&FaultLine, &PointRecord)) {
     for transport in ["mem", "uring"].into_iter().filter(|&each| each == "mem" || uring_works()) {
         let point = ran(&config(transport, &format!("[[faults]]\nat = '20ms'\n{faults}")));
         let [fault] = &point.faults[..] else { panic!("one fault: {:?}", point.faults) };
@@ -90,14 +89,14 @@ fn was_away(fault: &FaultLine) {
 }
 
 /// Checks that the others went on without the node, under one of their own.
-fn was_replaced(fault: &FaultLine, point: &PointResult) {
+fn was_replaced(fault: &FaultLine, point: &PointRecord) {
     let during = point.events.iter().take_while(|event| Some(event.at_ns) < fault.until_ns);
     let leader = during.filter(|event| event.kind == "leader").last().map(|event| event.node);
     assert!(leader.is_some() && leader != fault.target, "{:?}", point.events);
     assert!(fault.catch_up_bytes > Some(0) && fault.lag_slots > Some(0), "{fault:?}");
 }
 
-fn has(point: &PointResult, kinds: &[&str]) {
+fn has(point: &PointRecord, kinds: &[&str]) {
     for kind in kinds {
         assert!(point.events.iter().any(|event| event.kind == *kind), "no {kind} in {:?}", point.events);
     }
@@ -154,7 +153,7 @@ fn a_leader_is_cut_off_and_let_in_again() {
         was_away(fault);
         has(point, &["isolated", "healed", "caught-up"]);
         was_replaced(fault, point);
-        let dropped = point.warnings.iter().any(|warning| warning.starts_with("dropped_frames: "));
+        let dropped = point.is_warned("dropped_frames");
         assert!(dropped, "what was sent from there is counted: {:?}", point.warnings);
     });
 }
@@ -177,7 +176,7 @@ fn a_slow_follower_is_compared_with_the_others() {
         has(point, &["slowed"]);
         assert!(fault.lag_slots.is_some(), "{fault:?}");
         assert!(fault.kept_bytes.is_some() && fault.others_kept_bytes.is_some(), "{fault:?}");
-        let said = point.warnings.iter().any(|warning| warning.starts_with("lag_grows: "));
+        let said = point.is_warned("lag_grows");
         assert_eq!(said, fault.lag_grows == Some(true), "{:?}", point.warnings);
     });
 }
@@ -199,5 +198,5 @@ fn a_run_without_faults_has_none() {
     let finished = support::run_into(&spec, out.path());
     let text = std::fs::read_to_string(finished.dir.join("points.jsonl")).expect("points.jsonl");
     assert!(!text.contains("\"faults\":") && manifest(&finished.dir)["spec"]["faults"].is_null());
-    assert_eq!(summary::fault_table(&summary::rows(&finished.points, &spec), &spec), None);
+    assert!(!support::tables(&finished).contains("downtime"));
 }

@@ -1,10 +1,9 @@
 //! Measurements of faults in virtual time, compared with values computed by hand.
 
-use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
-use quorumbench_harness::cluster::{self, EventKind, Fault, FaultKind, FaultReport, Outcome, Target};
-use quorumbench_harness::diagnosis::warnings::warnings;
+use quorumbench_harness::cluster::{EventKind, Fault, FaultKind, FaultReport, Measured, Target};
+use quorumbench_harness::diagnosis::doubts::Repetition;
 use quorumbench_harness::spec::Spec;
 
 /// One command per millisecond, each in its own slot, and a delay of a millisecond between replicas. Nothing else takes
@@ -26,19 +25,10 @@ fn ms(ms: u64) -> Duration {
     Duration::from_millis(ms)
 }
 
-fn measure(set: &[&str], faults: &[Fault]) -> Outcome {
+fn measure(set: &[&str], faults: &[Fault]) -> Measured {
     let set: Vec<String> = set.iter().map(ToString::to_string).collect();
     let spec = Spec::parse(STEADY, "steady.toml", &set).expect("a valid config");
-    let (outcome, trace) = cluster::measure_and_trace(
-        &spec.points()[0],
-        spec.run(),
-        1,
-        faults,
-        true,
-        &AtomicBool::new(false),
-        &mut |_| (),
-    )
-    .expect("it runs");
+    let (outcome, trace) = crate::support::traced(&spec.points()[0], spec.run(), 1, faults).expect("it runs");
     trace.verify(spec.points()[0].cluster.machine).expect("nothing that was answered is lost");
     assert_eq!(outcome.faults.len(), faults.len());
     outcome
@@ -200,7 +190,9 @@ fn of_a_slow_follower(cost: &str) -> (FaultReport, Vec<String>) {
     let outcome = measure(&set, &[Fault::new(AT, FaultKind::Slow { factor: 10 }).on(Target::Follower)]);
     let set: Vec<String> = set.iter().map(ToString::to_string).collect();
     let spec = Spec::parse(STEADY, "steady.toml", &set).expect("a valid config");
-    let said = warnings(&spec.points()[0], &outcome, None, [0.0; 2]).into_iter().map(|warning| warning.to_string());
+    let point = &spec.points()[0];
+    let record = Repetition::of_probe(&spec, point, spec.run(), &outcome).with_warnings(Vec::new());
+    let said = record.warnings.iter().map(ToString::to_string);
     (outcome.faults[0], said.filter(|warning| warning.starts_with("lag_grows: ")).collect())
 }
 

@@ -4,6 +4,7 @@
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::thread;
 
+use quorumbench_harness::families::gossip::results::EpidemicLine;
 use quorumbench_harness::gossip::epidemic::VirtualTime;
 use quorumbench_harness::gossip::population::{EpidemicTrial, Population};
 use quorumbench_harness::spec::{Gossip, PartnerChoice, Spec};
@@ -339,7 +340,7 @@ fn virtual_time_is_a_transport_like_others() {
     let spec = Spec::parse(config, "x.toml", &[]).unwrap_or_else(|error| panic!("{error}"));
     let finished = support::run_spec(&spec).finished;
     assert!(finished.failure.is_none(), "{:?}", finished.failure);
-    for result in &finished.epidemics {
+    for result in support::lines::<EpidemicLine>(&finished) {
         let world = if result.axis("transport") == "sim" { "virtual" } else { "population" };
         let epidemic = &result.epidemic;
         assert_eq!((&*result.world, epidemic.trials, epidemic.coverage.mean), (world, 20, 1.0));

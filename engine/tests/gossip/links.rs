@@ -8,8 +8,9 @@ use crate::support;
 
 use std::sync::atomic::AtomicBool;
 
+use quorumbench_harness::families::gossip::results::{Epidemic, EpidemicLine};
 use quorumbench_harness::gossip;
-use quorumbench_harness::results::{Epidemic, NodeLinks, Percentiles, Real, decode_histogram};
+use quorumbench_harness::results::{NodeLinks, Percentiles, Real, decode_histogram};
 use support::{run_spec, spec, uring_works};
 
 fn text(cluster: &str, network: &str, gossip: &str) -> String {
@@ -164,8 +165,8 @@ fn a_run_stores_what_links_did() {
     let gossip = "style = 'anti-entropy', interval = '20ms', trials = 2";
     let spec = spec(&text("transport = 'mem', nodes = 40", network, gossip));
     let ran = run_spec(&spec).finished;
-    assert_eq!(ran.epidemics.len(), 2, "{:?}", ran.failure);
-    for result in &ran.epidemics {
+    assert_eq!(ran.count(), 2, "{:?}", ran.failure);
+    for result in support::lines::<EpidemicLine>(&ran) {
         let link = result.real.as_ref().and_then(|real| real.link.as_ref()).expect("what links did");
         let delay = if result.axis("delay") == "2ms" { 2_000_000 } else { 0 };
         assert!(link.shortest_ns == delay && link.late_ns.count > 0, "{} {link:?}", result.axis("delay"));

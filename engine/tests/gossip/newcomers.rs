@@ -2,7 +2,7 @@
 
 use crate::support;
 
-use quorumbench_harness::results::Epidemic;
+use quorumbench_harness::families::gossip::results::{Epidemic, EpidemicLine};
 use quorumbench_harness::spec::{Spec, SpecError};
 use support::desk::Desk;
 use support::reported::answer_of;
@@ -16,7 +16,7 @@ fn spec(settings: &str) -> Result<Spec, SpecError> {
 
 fn epidemic(settings: &str) -> Epidemic {
     let spec = spec(settings).unwrap_or_else(|error| panic!("{error}"));
-    support::run_spec(&spec).finished.epidemics.remove(0).epidemic
+    support::lines::<EpidemicLine>(&support::run_spec(&spec).finished).remove(0).epidemic
 }
 
 #[test]

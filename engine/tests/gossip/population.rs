@@ -5,8 +5,9 @@ use crate::support;
 use std::sync::atomic::AtomicBool;
 
 use crate::support::desk::program;
+use quorumbench_harness::families::gossip::results::{EPIDEMIC_SCHEMA, Epidemic, EpidemicLine};
 use quorumbench_harness::gossip::population::{EpidemicTrial, Population, TrialProgress, epidemic};
-use quorumbench_harness::results::{EPIDEMIC_SCHEMA, Epidemic, EpidemicResult, Spread};
+use quorumbench_harness::results::Spread;
 use quorumbench_harness::spec::{Point, Spec};
 use quorumbench_protocols::Prng;
 use support::{manifest, run_spec, spec};
@@ -499,9 +500,13 @@ fn large_views_and_small_clusters_need_no_large_passive_view() {
 fn an_overlay_in_parts_is_told() {
     let spec = points("100", "style = 'anti-entropy', view = 'partial', view_size = 3, passive_size = 3, crash = 0.3");
     let ran = run_spec(&spec);
-    let row = &ran.finished.epidemics[0];
+    let row = &support::lines::<EpidemicLine>(&ran.finished)[0];
     assert!(row.epidemic.split.is_some_and(|split| split > 0), "{:?}", row.epidemic.split);
-    assert!(row.warnings.len() == 1 && row.warnings[0].starts_with("split_view: in "), "{:?}", row.warnings);
+    assert!(
+        row.warnings.len() == 1 && row.warnings[0].to_string().starts_with("split_view: in "),
+        "{:?}",
+        row.warnings
+    );
     // A split view is reported with the first progress message, not only at the end of a long run.
     let (gossip, mut first) = (&spec.points()[0].gossip, None);
     let hear = &mut |so_far: TrialProgress| first = first.or_else(|| (so_far.split > 0).then_some(so_far.finished));
@@ -513,10 +518,9 @@ fn an_overlay_in_parts_is_told() {
 fn a_run_stores_its_epidemics() {
     let spec = points("[50, 100]", "style = ['direct-mail', 'rumor'], trials = 5");
     let ran = run_spec(&spec);
-    assert!(ran.finished.failure.is_none() && ran.finished.points.is_empty());
-    let text = std::fs::read_to_string(ran.finished.dir.join("points.jsonl")).expect("points.jsonl");
-    let lines: Vec<EpidemicResult> = text.lines().map(|line| serde_json::from_str(line).expect("a line")).collect();
-    assert_eq!(lines, ran.finished.epidemics, "what is on disk is what the run said");
+    assert!(ran.finished.failure.is_none());
+    support::assert_stored(&ran.finished);
+    let lines: Vec<EpidemicLine> = support::lines(&ran.finished);
     let planned: Vec<_> = spec.points().iter().map(Point::axes).collect();
     assert!(lines.len() == 4 && lines.iter().all(|line| line.schema == EPIDEMIC_SCHEMA));
     for line in &lines {

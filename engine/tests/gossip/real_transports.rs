@@ -8,8 +8,9 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;
 
 use quorumbench_harness::cluster::DriveError;
+use quorumbench_harness::families::gossip::results::{Epidemic, EpidemicLine};
 use quorumbench_harness::gossip;
-use quorumbench_harness::results::{Epidemic, EpidemicResult, Real};
+use quorumbench_harness::results::Real;
 use quorumbench_harness::spec::Point;
 use quorumbench_testing::{PATIENCE, wait_until};
 use support::{run_spec, spec};
@@ -121,9 +122,8 @@ fn a_run_stores_what_was_real() {
     );
     let ran = run_spec(&spec);
     assert!(ran.finished.failure.is_none(), "{:?}", ran.finished.failure);
-    let text = std::fs::read_to_string(ran.finished.dir.join("points.jsonl")).expect("points.jsonl");
-    let lines: Vec<EpidemicResult> = text.lines().map(|line| serde_json::from_str(line).expect("a line")).collect();
-    assert_eq!(lines, ran.finished.epidemics);
+    support::assert_stored(&ran.finished);
+    let lines: Vec<EpidemicLine> = support::lines(&ran.finished);
     for line in &lines {
         let is_real = line.axis("transport") == "mem";
         assert_eq!(
@@ -131,7 +131,7 @@ fn a_run_stores_what_was_real() {
             (is_real, is_real, is_real)
         );
     }
-    let table = quorumbench_analysis::summary::epidemic_table(&lines, &spec).expect("a table");
+    let table = support::tables(&ran.finished);
     assert!(table.contains("wire bytes") && table.contains("over the") && table.contains("time p99"), "{table}");
 }
 
@@ -145,14 +145,14 @@ fn late_rounds_are_counted_and_said() {
         gossip = { interest = 'blind', k = 1, fanout = 25, interval = '1ms', trials = 2 }",
     );
     let ran = run_spec(&spec).finished;
-    let [result] = &ran.epidemics[..] else { panic!("{:?}", ran.failure) };
+    let [result] = &support::lines::<EpidemicLine>(&ran)[..] else { panic!("{:?}", ran.failure) };
     assert!(result.real.as_ref().is_some_and(|real| real.late_turns > 0 && real.late_turns <= real.turns));
     assert!(
         result.real.as_ref().is_some_and(|real| real.stalls > 0),
         "whose turns are late was away: {:?}",
         result.real
     );
-    assert!(result.warnings.iter().any(|warning| warning.starts_with("late_rounds: ")), "{:?}", result.warnings);
+    assert!(result.warnings.iter().any(|warning| warning.code() == "late_rounds"), "{:?}", result.warnings);
     assert!(result.epidemic.residue.max <= 0.0, "late, and yet everyone");
 }
 

@@ -4,7 +4,7 @@ use crate::support;
 
 use std::fs;
 
-use quorumbench_harness::results::{Detection, DetectionResult};
+use quorumbench_harness::families::swim::results::{Detection, DetectionLine};
 use quorumbench_harness::spec::Spec;
 use serde_json::{Value as Json, json};
 use support::desk::{Desk, fails};
@@ -14,10 +14,10 @@ const CONFIG: &str =
     "name = 'x'\ncluster = { protocol = 'swim', transport = 'sim', nodes = 30 }\nswim = { trials = 3 }";
 
 /// Runs one point. `settings` are overrides, separated by spaces.
-fn run(settings: &str) -> DetectionResult {
+fn run(settings: &str) -> DetectionLine {
     let settings: Vec<String> = settings.split(' ').map(str::to_owned).collect();
     let spec = Spec::parse(CONFIG, "x", &settings).unwrap_or_else(|error| panic!("{error}"));
-    support::run_spec(&spec).finished.detections.remove(0)
+    support::lines(&support::run_spec(&spec).finished).remove(0)
 }
 
 fn detection(settings: &str) -> Detection {
@@ -235,7 +235,7 @@ fn a_name_of_several_keys_means_the_one_that_has_an_effect() {
 fn a_trial_that_ends_too_early_has_a_warning_and_no_time() {
     let result = run("periods_after=17");
     assert_eq!((result.detection.all_know, result.detection.unfinished), (None, 3));
-    assert!(result.warnings[0].starts_with("unfinished: 3 of 3"), "{:?}", result.warnings);
+    assert!(result.warnings[0].to_string().starts_with("unfinished: 3 of 3"), "{:?}", result.warnings);
 }
 
 /// A stall may use up all periods of a trial, so `engine/harness/src/families/swim/hosts/tests.rs` checks that nodes answer and detect crashes.

@@ -8,8 +8,7 @@ use crate::support;
 use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
-use quorumbench_analysis::summary;
-use quorumbench_harness::cluster::{self, EventKind, Fault, FaultKind, Outcome};
+use quorumbench_harness::cluster::{self, EventKind, Extras, Fault, FaultKind, Measured};
 use quorumbench_harness::results::{Percentiles, decode_histogram};
 use quorumbench_harness::spec::Spec;
 use serde_json::Value as Json;
@@ -27,7 +26,7 @@ fn shaped(cluster: &str, network: &str, more: &str) -> String {
 }
 
 /// Returns the shortest response time in milliseconds, which is recorded to three digits.
-fn quickest_ms(outcome: &Outcome) -> f64 {
+fn quickest_ms(outcome: &Measured) -> f64 {
     let tally = outcome.recording.tally;
     assert!(tally.completed > 0 && tally.unanswered == 0, "{tally:?} {:?}", outcome.events);
     outcome.recording.response.min() as f64 / 1e6 * 1.001
@@ -78,7 +77,7 @@ fn a_link_of_its_own_is_as_long_as_it_is_said_to_be() {
         let cluster = "transport = 'mem'\nprotocol = 'echo'";
         let spec = spec(&shaped(cluster, "delay = '9ms'\nclient_delay = '3ms'", &format!("{ONE_AT_A_TIME}\n{links}")));
         let ran = run_spec(&spec);
-        let point = ran.finished.points.first().unwrap_or_else(|| panic!("{links}: {:?}", ran.finished.failure));
+        let point = ran.points().into_iter().next().unwrap_or_else(|| panic!("{links}: {:?}", ran.finished.failure));
         assert!(point.response_ns.p50 as f64 * 1.001 >= least * 1e6, "{links}: {:?}", point.response_ns);
         let link = point.link.as_ref().expect("links are shaped");
         assert_eq!(Duration::from_nanos(link.shortest_ns), Duration::from_millis(shortest), "{links}");
@@ -154,8 +153,8 @@ fn results_say_what_was_asked_for_and_how_late_it_came() {
     ));
     let ran = run_spec(&spec);
     assert!(ran.finished.failure.is_none(), "{:?}", ran.finished.failure);
-    assert_eq!(ran.finished.points.len(), 2);
-    for point in &ran.finished.points {
+    assert_eq!(ran.finished.count(), 2);
+    for point in &ran.points() {
         let axes = ["emulation", "delay", "client_delay", "jitter", "jitter_distribution"].map(|axis| point.axis(axis));
         assert_eq!([&axes[0], &axes[2], &axes[3], &axes[4]], ["shape", "1ms", "100us", "exponential"]);
         let link = point.link.as_ref().expect("links are shaped");
@@ -196,9 +195,10 @@ fn continents(set: &[&str]) -> Spec {
 }
 
 /// Runs the only point.
-fn run_point(spec: &Spec, seed: u64) -> Outcome {
+fn run_point(spec: &Spec, seed: u64) -> Measured {
     let [point] = &spec.points()[..] else { panic!("one point") };
-    cluster::measure(point, spec.run(), seed, &[], &AtomicBool::new(false), &mut |_| ()).expect("it runs")
+    cluster::measure(point, spec.run(), seed, &[], Extras::default(), &AtomicBool::new(false), &mut |_| ())
+        .expect("it runs")
 }
 
 #[test]
@@ -242,23 +242,31 @@ fn the_configured_leader_leads_on_real_transports_and_in_processes() {
 #[ignore = "long"]
 fn repetitions_with_other_leaders_are_rows_of_their_own() {
     let spec = continents(&["repetitions=3"]);
-    let mut points = run_spec(&spec).finished.points;
-    let leaders = points[1].leaders.as_mut().expect("somebody leads");
+    let mut ran = run_spec(&spec);
+    let leaders = ran.points().remove(1).leaders.expect("somebody leads");
     assert_eq!((&leaders.start[..], leaders.uneven, leaders.names().as_str()), (&[1, 0, 0][..], true, "virginia"));
-    (leaders.start, leaders.end) = (vec![0, 0, 1], vec![0, 0, 1]);
-    let rows = summary::rows(&points, &spec);
-    assert_eq!(rows.iter().map(|row| row.runs.len()).collect::<Vec<_>>(), [1, 2]);
-    let table = summary::table(&rows, &spec);
+    for end in ["start", "end"] {
+        ran.finished.stored[1]["leaders"][end] = serde_json::json!([0, 0, 1]);
+    }
+    let table = support::tables(&ran.finished);
     assert!(table.contains("tokyo (1 of 3 runs)") && table.contains("virginia (2 of 3 runs)"), "{table}");
-    let alike = points.into_iter().filter(|point| point.repetition != 1).collect::<Vec<_>>();
-    let table = summary::table(&summary::rows(&alike, &spec), &spec);
+    ran.finished.stored.retain(|line| line["repetition"] != 1);
+    let table = support::tables(&ran.finished);
     assert!(table.contains("virginia") && !table.contains("runs)"), "{table}");
 }
 
 #[test]
 fn virtual_time_blames_no_machine() {
     let spec = continents(&["cost.turn=1s"]);
-    let error = cluster::measure(&spec.points()[0], spec.run(), 1, &[], &AtomicBool::new(false), &mut |_| ());
+    let error = cluster::measure(
+        &spec.points()[0],
+        spec.run(),
+        1,
+        &[],
+        Extras::default(),
+        &AtomicBool::new(false),
+        &mut |_| (),
+    );
     let error = error.expect_err("each turn takes longer than a heartbeat").to_string();
     assert!(error.contains("simulated time") && !error.contains("machine") && !error.contains("ulimit"), "{error}");
 }

@@ -11,7 +11,7 @@ use std::os::unix::fs::PermissionsExt;
 use std::process::Child;
 use std::time::Duration;
 
-use quorumbench_harness::cluster::{EventKind, Fault, FaultKind, LinkCounts, Outcome, probe_packets};
+use quorumbench_harness::cluster::{EventKind, Fault, FaultKind, LinkCounts, Measured, probe_packets};
 use quorumbench_harness::spec::Mover;
 use quorumbench_testing::skip;
 use rustix::io::Errno;
@@ -25,7 +25,7 @@ use support::story::Story;
 use support::{manifest, measure, packets_work, packets_work_by, uring_works};
 
 /// Runs and traces three replicas and three clients over links.
-fn run(set: &[&str], faults: &[Fault]) -> Outcome {
+fn run(set: &[&str], faults: &[Fault]) -> Measured {
     let links = ["network.emulation=packets", "network.delay=1ms", "network.client_delay=1ms"];
     checked(&[&links, set].concat(), faults).0
 }
@@ -35,7 +35,7 @@ fn movers() -> impl Iterator<Item = Mover> {
     Mover::ALL.iter().copied().filter(|&mover| packets_work_by(mover))
 }
 
-fn counts(outcome: &Outcome) -> LinkCounts {
+fn counts(outcome: &Measured) -> LinkCounts {
     outcome.packets.as_ref().expect("there were links").together()
 }
 

@@ -6,7 +6,7 @@ use std::sync::atomic::AtomicBool;
 
 use crate::support::desk::program;
 use quorumbench_harness::crdt::converge;
-use quorumbench_harness::results::{CONVERGENCE_SCHEMA, Convergence, ConvergenceResult};
+use quorumbench_harness::families::stores::results::{CONVERGENCE_SCHEMA, Convergence, ConvergenceResult};
 use quorumbench_harness::spec::{Point, Spec};
 use support::{manifest, run_spec, spec};
 
@@ -185,10 +185,9 @@ fn a_run_stores_what_came_of_it() {
         "crdt = { type = ['g-counter', 'or-set'], sync = ['delta', 'op'] }\nreplication = { updates = 40, trials = 2 }";
     let spec = spec(&config("crdt", 8, text));
     let ran = run_spec(&spec);
-    assert!(ran.finished.failure.is_none() && ran.finished.points.is_empty());
-    let text = std::fs::read_to_string(ran.finished.dir.join("points.jsonl")).expect("points.jsonl");
-    let lines: Vec<ConvergenceResult> = text.lines().map(|line| serde_json::from_str(line).expect("a line")).collect();
-    assert_eq!(lines, ran.finished.convergences, "what is on disk is what the run said");
+    assert!(ran.finished.failure.is_none());
+    support::assert_stored(&ran.finished);
+    let lines: Vec<ConvergenceResult> = support::lines(&ran.finished);
     let planned: Vec<_> = spec.points().iter().map(Point::axes).collect();
     assert!(lines.len() == 4 && lines.iter().all(|line| line.schema == CONVERGENCE_SCHEMA && line.world == "virtual"));
     for line in &lines {

@@ -5,7 +5,7 @@ use crate::support;
 use std::time::Duration;
 
 use bytes::BytesMut;
-use quorumbench_harness::cluster::{Fault, FaultKind, Outcome, Target};
+use quorumbench_harness::cluster::{Fault, FaultKind, Measured, Target};
 use quorumbench_harness::spec::MachineName;
 use quorumbench_node::load::KvCommand;
 use quorumbench_node::load::batch::{BatchHead, Writer};
@@ -148,7 +148,7 @@ fn random_frames_are_counted_as_malformed_and_stop_no_store() {
 }
 
 /// Measures replicas that are 5 ms apart, with clients 50 us away.
-fn measure(protocol: &str, faults: &[Fault]) -> Outcome {
+fn measure(protocol: &str, faults: &[Fault]) -> Measured {
     let config = format!(
         "cluster = {{ protocol = '{protocol}', transport = 'sim', heartbeat = '40ms' }}
         network = {{ delay = '5ms' }}

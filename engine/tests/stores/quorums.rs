@@ -79,7 +79,6 @@ fn too_few_replicas_for_a_write_are_named_as_the_cause_of_an_outage() {
         run = { warmup = '100ms', duration = '2s' }
         faults = [{ at = '500ms', kind = 'kill', target = [0, 1, 2] }]";
     let story = Story::of_text(config, &[]);
-    let lacks_quorum =
-        |write| story.at("write", write).warnings.iter().any(|warning| warning.starts_with("no_majority"));
+    let lacks_quorum = |write| story.at("write", write).is_warned("no_majority");
     assert_eq!(["2", "3"].map(lacks_quorum), [false, true]);
 }

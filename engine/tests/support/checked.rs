@@ -1,9 +1,7 @@
 //! Traced runs of a small cluster that is easily disturbed, with clients that often use the same keys.
 
-use std::sync::atomic::AtomicBool;
-
 use quorumbench_harness::check::witness::{Claim, Trace};
-use quorumbench_harness::cluster::{self, Fault, FaultKind, Outcome};
+use quorumbench_harness::cluster::{Fault, FaultKind, Measured};
 use quorumbench_harness::spec::Spec;
 
 use super::{PATIENT, UNTIL_ANSWERED, assert_no_hang};
@@ -38,13 +36,12 @@ pub fn spec(set: &[&str]) -> Spec {
 }
 
 /// Runs and traces a single point, and verifies it. Every command sent must be in the order that the check finds.
-pub fn checked(set: &[&str], faults: &[Fault]) -> (Outcome, Trace) {
+pub fn checked(set: &[&str], faults: &[Fault]) -> (Measured, Trace) {
     let needs_election = faults.iter().any(|fault| fault.kind != FaultKind::Transfer);
     let spec = super::spec_with(CONFIG, if needs_election { UNTIL_ANSWERED } else { PATIENT }, set);
     let [point] = &spec.points()[..] else { panic!("one point") };
-    let never = AtomicBool::new(false);
-    let (outcome, trace) = cluster::measure_and_trace(point, spec.run(), 1, faults, true, &never, &mut |_| ())
-        .unwrap_or_else(|error| panic!("{set:?}: {error}"));
+    let (outcome, trace) =
+        super::traced(point, spec.run(), 1, faults).unwrap_or_else(|error| panic!("{set:?}: {error}"));
     assert_no_hang(outcome.window_ns);
     let claim = Claim::of(point, outcome.recording.tally.completed);
     let verified = trace

@@ -2,6 +2,7 @@
 
 #![allow(dead_code, unreachable_pub, missing_docs)]
 
+use quorumbench_analysis::summary::Summary;
 use std::fs;
 use std::net::TcpListener;
 use std::path::Path;
@@ -9,12 +10,14 @@ use std::sync::atomic::AtomicBool;
 use std::thread;
 
 use quorumbench_cli::run::{self, Experiment, Finished, NoObserver};
-use quorumbench_harness::cluster::{self, Event, EventKind, Fault, Outcome};
-use quorumbench_harness::results::PointResult;
-use quorumbench_harness::spec::{Mover, Spec};
+use quorumbench_harness::check::witness::Trace;
+use quorumbench_harness::cluster::{self, DriveError, Event, EventKind, Extras, Fault, Measured};
+use quorumbench_harness::results::{PointRecord, StoredRun};
+use quorumbench_harness::spec::{Mover, Point, Run, Spec};
 use quorumbench_testing::or_skip;
 use rustix::process::{Uid, getuid};
 use rustix::thread::set_thread_uid;
+use serde::de::DeserializeOwned;
 use serde_json::Value as Json;
 use tempfile::TempDir;
 
@@ -110,6 +113,34 @@ pub struct Ran {
     pub out: TempDir,
 }
 
+impl Ran {
+    pub fn points(&self) -> Vec<PointRecord> {
+        lines(&self.finished)
+    }
+}
+
+/// Reads the lines that a run has reported.
+pub fn lines<T: DeserializeOwned>(finished: &Finished) -> Vec<T> {
+    finished.stored.iter().map(|line| T::deserialize(line).expect("a line of this kind")).collect()
+}
+
+/// Checks that `points.jsonl` has the lines that the run has reported.
+pub fn assert_stored(finished: &Finished) {
+    let text = fs::read_to_string(finished.dir.join("points.jsonl")).expect("points.jsonl");
+    let lines: Vec<Json> = text.lines().map(|line| serde_json::from_str(line).expect("a line")).collect();
+    assert_eq!(lines, finished.stored, "what is on disk is what the run said");
+}
+
+/// Returns a finished run with its lines as they are in memory.
+pub fn stored_run(finished: &Finished) -> StoredRun {
+    StoredRun::of_lines(&finished.dir, manifest(&finished.dir), finished.lines())
+}
+
+/// Returns the tables of a run for a terminal of any width.
+pub fn tables(finished: &Finished) -> String {
+    Summary::of(&stored_run(finished), &[], usize::MAX).expect("tables").tables.join("\n")
+}
+
 /// Runs all points of `spec` in a temporary folder.
 pub fn run_spec(spec: &Spec) -> Ran {
     let out = tempfile::tempdir().expect("a temporary folder");
@@ -125,27 +156,36 @@ pub fn run_into(spec: &Spec, out: &Path) -> Finished {
 }
 
 /// Measures the only point of a spec.
-pub fn measure(text: &str, faults: &[Fault]) -> Outcome {
+pub fn measure(text: &str, faults: &[Fault]) -> Measured {
     let spec = spec(text);
     let [point] = &spec.points()[..] else { panic!("one point") };
-    let outcome = cluster::measure(point, spec.run(), 1, faults, &AtomicBool::new(false), &mut |_| ())
-        .unwrap_or_else(|error| panic!("{error}"));
+    let outcome =
+        cluster::measure(point, spec.run(), 1, faults, Extras::default(), &AtomicBool::new(false), &mut |_| ())
+            .unwrap_or_else(|error| panic!("{error}"));
     assert_no_hang(outcome.window_ns);
     outcome
 }
 
+/// Measures a point with a trace, and returns that apart from the figures.
+pub fn traced(point: &Point, run: Run, seed: u64, faults: &[Fault]) -> Result<(Measured, Trace), DriveError> {
+    let extras = Extras { traced: true, ..Extras::default() };
+    let mut measured = cluster::measure(point, run, seed, faults, extras, &AtomicBool::new(false), &mut |_| ())?;
+    let trace = std::mem::take(&mut measured.trace);
+    Ok((measured, trace))
+}
+
 /// Checks that another replica took over from the one that the first fault hit.
-pub fn assert_succeeded(outcome: &Outcome) {
+pub fn assert_succeeded(outcome: &Measured) {
     let is_successor = |event: &Event| event.kind == EventKind::Leader && Some(event.node) != outcome.faults[0].node;
     assert!(outcome.events.iter().any(is_successor), "{:?}", outcome.events);
 }
 
 /// Reads a run's `points.jsonl`.
-pub fn points_on_disk(dir: &Path) -> Vec<PointResult> {
+pub fn points_on_disk(dir: &Path) -> Vec<PointRecord> {
     let text = fs::read_to_string(dir.join("points.jsonl")).expect("points.jsonl");
     assert!(text.is_empty() || text.ends_with('\n'), "no line is half-written");
     let points = text.lines().map(|line| serde_json::from_str(line).expect("a point a line"));
-    points.inspect(|point: &PointResult| assert_no_hang(point.window_ns)).collect()
+    points.inspect(|point: &PointRecord| assert_no_hang(point.window_ns)).collect()
 }
 
 /// Reads a run's `manifest.json`.

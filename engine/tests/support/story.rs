@@ -1,6 +1,6 @@
 //! A config, run by the program as a user runs it.
 
-use quorumbench_harness::results::PointResult;
+use quorumbench_harness::results::PointRecord;
 use serde_json::Value as Json;
 
 use super::desk::Desk;
@@ -12,7 +12,7 @@ pub struct Story {
     pub said: String,
     /// The statements of the answer, each after its label, as one text.
     pub answer: String,
-    pub points: Vec<PointResult>,
+    pub points: Vec<PointRecord>,
     /// The same points with all that their lines have.
     pub lines: Vec<Json>,
 }
@@ -35,7 +35,7 @@ impl Story {
 
     /// Returns a point with this value of an axis.
     #[track_caller]
-    pub fn at(&self, axis: &str, value: &str) -> &PointResult {
+    pub fn at(&self, axis: &str, value: &str) -> &PointRecord {
         self.points.iter().find(|point| point.axis(axis) == value).unwrap_or_else(|| panic!("no {axis}={value}"))
     }
 

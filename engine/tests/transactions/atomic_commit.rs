@@ -3,10 +3,11 @@
 use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
-use quorumbench_harness::check::transactions;
 use quorumbench_harness::check::witness::{Claim, WitnessViolation};
-use quorumbench_harness::cluster::{self, Fault, FaultKind, Outcome, Target};
-use quorumbench_harness::results::{PointResult, TransactionResult};
+use quorumbench_harness::cluster::{self, Extras, Fault, FaultKind, Measured, Target};
+use quorumbench_harness::families::transactions;
+use quorumbench_harness::families::transactions::results::TransactionResult;
+use quorumbench_harness::results::PointRecord;
 use quorumbench_harness::spec::{Point, Spec};
 use quorumbench_protocols::commit::{History, Scheme};
 use quorumbench_protocols::mutant::Switch;
@@ -29,7 +30,7 @@ const ALL: &str = "scheme=[none,2pc,3pc,implicit] work=[prepare,before]";
 
 pub(super) struct Ran {
     pub(super) point: Point,
-    pub(super) outcome: Outcome,
+    pub(super) outcome: Measured,
     pub(super) result: TransactionResult,
     pub(super) history: Result<History, WitnessViolation>,
 }
@@ -59,14 +60,15 @@ pub(super) fn run_with_bug(mutant: Switch, set: &str, faults: &[Fault]) -> Vec<R
     let run = |mut point: Point| {
         point.transactions.rules.mutant = mutant;
         let never = AtomicBool::new(false);
-        let measured =
-            cluster::measure_and_trace(&point, spec.run(), spec.run().seed, faults, true, &never, &mut |_| ());
-        let (outcome, trace) = measured.unwrap_or_else(|error| panic!("{set}: {error}"));
+        let extras = Extras { traced: true, ..Extras::default() };
+        let measured = cluster::measure(&point, spec.run(), spec.run().seed, faults, extras, &never, &mut |_| ());
+        let outcome = measured.unwrap_or_else(|error| panic!("{set}: {error}"));
+        let result = TransactionResult::of(&point, &outcome).expect("transactions");
+        let trace = &outcome.trace;
         let claim = Claim::of(&point, outcome.recording.tally.completed);
         trace.verify_claim(point.cluster.machine, claim).unwrap_or_else(|breach| panic!("{set}: {breach}"));
         let recording = outcome.recording.transactions.as_ref().expect("transactions");
-        let result = TransactionResult::of(&point, recording, outcome.window_ns);
-        let history = transactions::verify(&trace, recording, point.transactions.rules.scheme);
+        let history = transactions::check::verify(trace, recording, point.transactions.rules.scheme);
         Ran { point, outcome, result, history }
     };
     spec.points().into_iter().map(run).collect()
@@ -270,7 +272,7 @@ fn a_dead_participant_leaves_one_open_attempt_a_user() {
         run = { warmup = '1ms', duration = '100ms' }
         faults = [{ at = '10ms', kind = 'kill', target = 2 }]";
     let story = Story::of_text(config, &[]);
-    let unsettled = story.points[0].transactions.as_ref().expect("a bank").unsettled;
+    let unsettled = TransactionResult::in_record(&story.points[0]).expect("a bank").unsettled;
     let left_out = format!("termination (AC5) was not checked for {unsettled} that were unsettled");
     assert!(story.said.contains(&left_out), "{}", story.said);
     // A user may also leave a committed transaction behind.
@@ -295,12 +297,12 @@ fn threads_and_processes_pass_the_check_when_a_client_restarts() {
     let said = desk.run(&["run", "bank.toml", "--check"].into_iter().chain(set).collect::<Vec<_>>());
     assert_eq!(said.code, Some(0), "{said:?}");
     let points = support::points_on_disk(&desk.only_run("results"));
-    assert_eq!(points.iter().filter(|point| point.checked && point.transactions.is_some()).count(), 2);
+    assert_eq!(points.iter().filter(|point| point.checked && TransactionResult::in_record(point).is_some()).count(), 2);
 }
 
 /// Returns the point of a scheme that has this value on another axis.
-fn point_of<'a>(points: &'a [PointResult], scheme: &str, [axis, value]: [&str; 2]) -> &'a PointResult {
-    let is_it = |point: &&PointResult| point.axis("scheme") == scheme && point.axis(axis) == value;
+fn point_of<'a>(points: &'a [PointRecord], scheme: &str, [axis, value]: [&str; 2]) -> &'a PointRecord {
+    let is_it = |point: &&PointRecord| point.axis("scheme") == scheme && point.axis(axis) == value;
     points.iter().find(is_it).expect("it was run")
 }
 
@@ -342,7 +344,7 @@ fn hot_accounts_answers_with_the_throughput_that_conflicts_leave() {
 #[ignore = "long"]
 fn coordinator_dies_answers_with_the_stored_doubts_and_waits() {
     let story = Story::of("coordinator-dies", &["recheck=1s", "repetitions=1"]);
-    let of = |scheme| point_of(&story.points, scheme, ["recheck", "1s"]).transactions.as_ref().expect("a bank");
+    let of = |scheme| TransactionResult::in_record(point_of(&story.points, scheme, ["recheck", "1s"])).expect("a bank");
     let doubt_s = of("2pc").longest_doubt_ns.expect("some were in doubt") as f64 / 1e9;
     assert!((1.0..1.3).contains(&doubt_s), "a little more than `recheck`: {doubt_s}");
     assert!(story.said.contains(&format!(" {doubt_s:.2} s")), "{}", story.said);

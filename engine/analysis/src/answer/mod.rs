@@ -11,7 +11,7 @@ use serde_json::{Value as Json, json};
 
 use super::curves::{Curve, provoked_overloads};
 use super::limits::Limits;
-use super::lines::Line;
+use super::lines::{Line, as_texts};
 use super::lists::grouped;
 use super::places::stored_axes;
 use super::points::{BadLine, Group, LED_BY, Point, groups};
@@ -147,6 +147,11 @@ impl Answer {
 
     pub fn lines(&self) -> Vec<Line> {
         wording::lines(&self.findings)
+    }
+
+    /// Returns each statement after its label, as `--json` has them.
+    pub fn texts(&self) -> Vec<String> {
+        as_texts(&self.lines())
     }
 
     /// Returns the lines about problems, without the downtime that faults were meant to cause.

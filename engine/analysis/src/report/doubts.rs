@@ -47,7 +47,7 @@ impl<'a> Overloads<'a> {
                 format!("{} from {count} commands; it needs {needed}", figure.name),
             ));
         }
-        PointWarning::to_stored(&doubts)
+        doubts.iter().map(PointWarning::to_string).collect()
     }
 }
 

@@ -41,10 +41,6 @@ impl<'a> Tables<'a> {
         Self { group, points, asked, width }
     }
 
-    pub(super) fn points(&self) -> &[&'a Point] {
-        &self.points
-    }
-
     /// Formats each table that has figures, with its title and its notes.
     pub(super) fn all(&self) -> Vec<String> {
         self.group.family.tables.iter().filter_map(|table| self.titled(table)).chain(self.by_member()).collect()
@@ -83,7 +79,7 @@ impl<'a> Tables<'a> {
         Some(format!("By member:\n{}", terminal::table(columns, self.width)))
     }
 
-    pub(super) fn titled(&self, table: &Table) -> Option<String> {
+    fn titled(&self, table: &Table) -> Option<String> {
         let Drawn { text: drawn, figures, marks } = self.draw(table)?;
         if table.title == self.group.family.tables[0].title && table.needs == Needs::Commands {
             let notes = Doubts::of(&self.points).text(marks, self.width);
@@ -98,11 +94,6 @@ impl<'a> Tables<'a> {
         let title = wrap(&format!("{title}{kind}:"), self.width, "");
         let legend = wrap(&format!(" {}", legend(table, &figures, marks)), self.width, " ");
         Some(format!("{title}\n{drawn}\n{legend}").trim_end().to_owned())
-    }
-
-    /// Formats a table alone; `None` if it has no figures.
-    pub(super) fn bare(&self, table: &Table) -> Option<String> {
-        self.draw(table).map(|drawn| drawn.text)
     }
 
     fn draw(&self, table: &Table) -> Option<Drawn> {

@@ -74,7 +74,7 @@ pub(super) fn measure(
 ) -> Result<[Option<Sample>; 2], DriveError> {
     let (point, run) = (&spec.points()[0], spec.run());
     let seed = run.seed + repetition as u64;
-    let measured = cluster::measure_placed(point, run, seed, &[], Extras::default(), interrupted, &mut |_| ())?;
+    let measured = cluster::measure(point, run, seed, &[], Extras::default(), interrupted, &mut |_| ())?;
     let of_role = |leads: bool| {
         let replicas = measured.work.iter().zip(&measured.nodes.each);
         let alike = replicas.filter(|(_, node)| (node.role == NodeRole::Leader) == leads);

@@ -7,14 +7,12 @@ use std::time::{Duration, Instant};
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
 use quorumbench_harness::cluster::Phase;
 use quorumbench_harness::figures::{Figure, ResultKind, Unit};
-use quorumbench_harness::results::{ConvergenceResult, DetectionResult, EpidemicResult, PointResult};
 use quorumbench_harness::runner::observer::is_same_cause;
 use quorumbench_harness::text::console::{note, shown};
 use quorumbench_harness::text::terminal::{line_width, width, wrap};
 use quorumbench_harness::text::{percent_text, precision_line, prefix, thousands};
 use quorumbench_node::measure::live::{Gauge, Live};
-use serde::Serialize;
-use serde_json::json;
+use serde_json::Value as Json;
 
 mod forecast;
 pub(crate) mod metrics;
@@ -22,7 +20,7 @@ pub(crate) mod metrics;
 pub(crate) mod tui;
 
 pub(crate) use forecast::{Forecast, Status};
-pub(crate) use quorumbench_harness::runner::observer::{NoObserver, Observer, Planned};
+pub(crate) use quorumbench_harness::runner::observer::{Observer, Planned};
 
 use metrics::Metrics;
 #[cfg(feature = "tui")]
@@ -325,36 +323,23 @@ impl Observer for Progress<'_> {
         self.say_once(&format!("failed: {why}"));
     }
 
-    fn finished(&mut self, result: &PointResult) {
+    fn finished(&mut self, line: &Json) {
         #[cfg(feature = "tui")]
         if let View::Screen(screen) = &mut self.view {
-            screen.add(&self.status.label, result);
+            screen.add(&self.status.label, line);
         }
-        self.end(&result.name, &figures_text(result));
-    }
-
-    fn spread(&mut self, result: &EpidemicResult) {
-        self.end(&result.name, &figures_text(result));
-    }
-
-    fn converged(&mut self, result: &ConvergenceResult) {
-        self.end(&result.name, &figures_text(result));
-    }
-
-    fn detected(&mut self, result: &DetectionResult) {
-        self.end(&result.name, &figures_text(result));
+        self.end(line["name"].as_str().unwrap_or_default(), &figures_text(line));
     }
 }
 
 /// Lists the figures of a result that its family shows while a run goes on.
-fn figures_text(result: &impl Serialize) -> String {
-    let line = json!(result);
+fn figures_text(line: &Json) -> String {
     let text = |name: &&str| {
         let figure = Figure::known(name);
-        let (title, value) = (figure.title_in(&line), figure.short_text(figure.of(&line)?));
+        let (title, value) = (figure.title_in(line), figure.short_text(figure.of(line)?));
         Some(if figure.unit == Unit::PerSecond { format!("{value} {title}") } else { format!("{title} {value}") })
     };
-    let figures: Vec<String> = ResultKind::of(&line).progress.iter().filter_map(text).collect();
+    let figures: Vec<String> = ResultKind::of(line).progress.iter().filter_map(text).collect();
     figures.join(", ")
 }
 

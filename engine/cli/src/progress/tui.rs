@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Once};
 use std::time::Duration;
 
-use quorumbench_harness::results::PointResult;
+use quorumbench_harness::results::PointRecord;
 use ratatui::Terminal;
 use ratatui::backend::CrosstermBackend;
 use ratatui::crossterm::cursor::Show;
@@ -14,6 +14,8 @@ use ratatui::crossterm::event::{self, Event, KeyCode, KeyEventKind, KeyModifiers
 use ratatui::crossterm::execute;
 use ratatui::crossterm::terminal::{EnterAlternateScreen, LeaveAlternateScreen, disable_raw_mode, enable_raw_mode};
 use rustix::process::{Signal, getpid, kill_process};
+use serde::Deserialize;
+use serde_json::Value as Json;
 
 use crate::progress::{Status, note};
 
@@ -75,9 +77,11 @@ impl Screen {
         }
     }
 
-    /// Adds a finished point to the curve.
-    pub(crate) fn add(&mut self, label: &str, result: &PointResult) {
-        self.view.add(label, result);
+    /// Adds a finished point to its curve, if it has commands.
+    pub(crate) fn add(&mut self, label: &str, line: &Json) {
+        if let Ok(record) = PointRecord::deserialize(line) {
+            self.view.add(label, &record);
+        }
     }
 
     /// Draws the run's status and handles keys.

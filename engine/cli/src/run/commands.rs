@@ -6,24 +6,22 @@ use std::sync::atomic::AtomicBool;
 use quorumbench_harness::check::witness::{Claim, Trace, WitnessViolation};
 use quorumbench_harness::cluster::{self, Connections, DriveError, Extras, Measured, Phase};
 use quorumbench_harness::diagnosis::doubts::Repetition;
-use quorumbench_harness::diagnosis::warnings::{
-    LIVELOCK, NOT_LINEARIZABLE, NOTHING_PROMISED, UNCHECKED, VIOLATED, Warning, warnings,
-};
+use quorumbench_harness::diagnosis::warnings::{LIVELOCK, NOT_LINEARIZABLE, NOTHING_PROMISED, UNCHECKED, VIOLATED};
 use quorumbench_harness::host;
 use quorumbench_harness::host::instructions::Instructions;
 use quorumbench_harness::registry::{self, Findings};
 use quorumbench_harness::results::searched::SearchedCurve;
 use quorumbench_harness::results::{
-    Bottleneck, ByOperation, ByRegion, FamilyParts, OwnCount, PointLine, PointRecord, PointWarning, Resource,
-    StorageStats,
+    Bottleneck, ByOperation, ByRegion, FamilyParts, OwnCount, PointRecord, PointWarning, Resource, StorageStats,
 };
 use quorumbench_harness::runner::Runner;
 use quorumbench_harness::runner::finished::{Finished, RunError};
 use quorumbench_harness::runner::job::{Experiment, Job, PointRun};
 use quorumbench_harness::runner::references::References;
 use quorumbench_harness::spec::settings::byzantine::ByzantineName;
-use quorumbench_harness::spec::{Placement, Point, curve_id};
+use quorumbench_harness::spec::{Placement, Point, Spec, curve_id};
 use quorumbench_node::measure::live::Live;
+use serde::Deserialize;
 use serde_json::Value as Json;
 
 use crate::run::hosts::run_of;
@@ -52,11 +50,9 @@ pub(super) struct Examined {
 
 impl Examined {
     /// Returns true if the point was overloaded, and neither failed nor violated a property.
-    fn has_only_fallen_behind(&self, point: &Point) -> bool {
-        let warnings = warnings(point, &self.measured.outcome, None, self.round_trip);
-        let is_overloaded =
-            warnings.iter().any(|warning| matches!(warning, Warning::Overloaded { .. } | Warning::NoneInTime { .. }));
-        is_overloaded && self.measured.failure.is_none() && self.found.violation.is_none()
+    fn has_only_fallen_behind(&self, spec: &Spec, point: &Point) -> bool {
+        let repetition = Repetition::of_probe(spec, point, run_of(spec, point), &self.measured);
+        repetition.is_overloaded() && self.measured.failure.is_none() && self.found.violation.is_none()
     }
 }
 
@@ -71,7 +67,7 @@ impl Runner for Commands {
             let live = job.observer.live();
             let progress = &mut |phase| job.observer.phase(phase);
             let examined = measure(experiment, point, (point_run, label), live, interrupted, progress)?;
-            if retries == 0 || !examined.has_only_fallen_behind(point) {
+            if retries == 0 || !examined.has_only_fallen_behind(experiment.spec, point) {
                 return store(job, examined);
             }
             retries -= 1;
@@ -81,18 +77,17 @@ impl Runner for Commands {
     fn restore(
         &self,
         point: &Point,
-        line: Json,
+        line: &Json,
         finished: &mut Finished,
         references: &mut References,
     ) -> serde_json::Result<()> {
-        let result: PointRecord = serde_json::from_value(line)?;
+        let result = PointRecord::deserialize(line)?;
         if result.is_warned(VIOLATED) {
             let breach =
                 WitnessViolation::OfFamily { property: "safety", detail: "a stored point has failed its check".into() };
             finished.failure = Some(RunError::Unsafe { label: String::new(), breach: Box::new(breach) });
         }
         references.remember(point, &result);
-        finished.points.push((&result).into());
         Ok(())
     }
 }
@@ -114,7 +109,7 @@ const MAX_STALL_RETRIES: usize = 2;
 /// Derives the figures of a measured point, compares them with those of its floors, and stores them.
 pub(super) fn store(mut job: Job<'_>, mut examined: Examined) -> Result<(), RunError> {
     let instructions = count(&mut job)?;
-    let is_eventful = examined.found.violation.is_some() || !examined.measured.outcome.faults.is_empty();
+    let is_eventful = examined.found.violation.is_some() || !examined.measured.faults.is_empty();
     if matches!(examined.measured.failure, Some(DriveError::Interrupted)) && job.finished.planned > 1 && !is_eventful {
         // `--resume` measures such a point of a sweep again, in full.
         return Err(RunError::Interrupted);
@@ -124,15 +119,16 @@ pub(super) fn store(mut job: Job<'_>, mut examined: Examined) -> Result<(), RunE
     let limit = Bottleneck::find(job.point, &measured, &result, job.references.disk_under(job.point)?.as_ref());
     let limit = limit.filter(|_| !result.is_warned(LIVELOCK));
     let connections = Connections::of(&measured.connections);
-    let Measured { outcome, failure, stalls, stages, nodes, layout, regions, operations, other_outage, counts, .. } =
-        measured;
-    result.add_timeline(&outcome.recording);
+    let Measured {
+        recording, failure, stalls, stages, nodes, layout, regions, operations, other_outage, counts, ..
+    } = measured;
+    result.add_timeline(&recording);
     result.instructions = instructions;
     result.stalls = stalls;
     result.connections = connections;
-    result.counters = OwnCount::all(&counts, outcome.recording.tally.completed);
+    result.counters = OwnCount::all(&counts, recording.tally.completed);
     result.regions = ByRegion::of(&regions);
-    result.operations = operations.map(|operations| ByOperation::of(job.point, &operations, &outcome.recording));
+    result.operations = operations.map(|operations| ByOperation::of(job.point, &operations, &recording));
     (result.stages, result.nodes, result.layout) = (stages, Some(nodes), layout);
     if !job.point.load.arrival.is_open() || result.is_behind() && result.commands > 0 {
         result.limit = limit;
@@ -141,9 +137,8 @@ pub(super) fn store(mut job: Job<'_>, mut examined: Examined) -> Result<(), RunE
     }
     result.other_outage = other_outage;
     result.longest_wait = measured.longest_wait;
-    let line = PointLine { record: &result, parts };
-    job.dir.append_point(job.finished.count(), &line, job.label, &outcome.recording, outcome.window_closed)?;
-    job.add_finished(&result);
+    result.parts = parts;
+    job.store(&result, &recording, measured.window_closed)?;
     match (violation.map(|breach| RunError::Unsafe { label: job.label.into(), breach: Box::new(breach) }), failure) {
         (Some(error), _) if is_known_unsafe => {
             job.finished.failure = Some(error);
@@ -184,7 +179,7 @@ pub(super) fn measure(
     let check = has_log_to_check(experiment, point);
     let extras = Extras { traced: check || point.byzantine() == ByzantineName::Twins, live };
     let run = run_of(experiment.spec, point);
-    let measured = cluster::measure_partly(point, run, point_run.seed, point.faults(), extras, interrupted, progress);
+    let measured = cluster::measure(point, run, point_run.seed, point.faults(), extras, interrupted, progress);
     let mut measured = measured.map_err(failed)?;
     let round_trip = [before, probe()];
     if experiment.check {
@@ -234,7 +229,7 @@ fn evaluate(job: &mut Job<'_>, examined: &mut Examined) -> Result<PointRecord, R
     }
     references.compare(point, &mut record);
     if point.cluster.protocol.info().reports_log {
-        record.storage = disk.map(|disk| StorageStats::of(point, &disk, &measured.outcome));
+        record.storage = disk.map(|disk| StorageStats::of(point, &disk, measured));
     }
     Ok(record)
 }
@@ -247,10 +242,9 @@ fn examine(
     check: bool,
     has_logs: bool,
 ) -> Result<(FamilyParts, Findings), WitnessViolation> {
-    let Measured { outcome, trace, .. } = measured;
     let mut parts = FamilyParts::default();
     let mut sum = Findings::default();
-    for part in registry::families().flat_map(|family| &family.part) {
+    for part in registry::families().flat_map(|family| family.parts) {
         let Some(findings) = (part.of)(point, measured, check)? else { continue };
         parts.add(part.key, findings.value);
         sum.warnings.extend(findings.warnings);
@@ -261,8 +255,8 @@ fn examine(
         sum.lost.extend(findings.lost);
     }
     if has_logs {
-        let claim = Claim::of(point, outcome.recording.tally.completed).under(point.faults(), point);
-        match trace.verify_point(point, claim) {
+        let claim = Claim::of(point, measured.recording.tally.completed).under(point.faults(), point);
+        match measured.trace.verify_point(point, claim) {
             Ok(verified) => (sum.checked_commands, sum.excuses) = (Some(verified.commands), false),
             Err(violation) if sum.excuses => {
                 sum.checked_commands = Some(claim.answered);
@@ -274,7 +268,7 @@ fn examine(
             }
             Err(violation) => return Err(violation),
         }
-        registry::families().try_for_each(|family| (family.check)(point, outcome, trace))?;
+        registry::families().try_for_each(|family| (family.check)(point, measured))?;
     }
     Ok((parts, sum))
 }

@@ -8,7 +8,7 @@ use quorumbench_harness::diagnosis::warnings::PARTIAL;
 use quorumbench_harness::figures::Figure;
 use quorumbench_harness::remote;
 use quorumbench_harness::results::searched::SEARCHED;
-use quorumbench_harness::results::{PointRecord, RUN_SCHEMA, StoredRun, read_manifest};
+use quorumbench_harness::results::{PointWarning, RUN_SCHEMA, StoredRun, read_manifest};
 use quorumbench_harness::spec::Spec;
 use quorumbench_harness::text::console::{CommandError, note, print, print_coloured, say};
 use quorumbench_harness::text::program;
@@ -19,7 +19,7 @@ use super::{Finished, RunError, systems};
 use quorumbench_analysis::answer::{Answer, IGNORED};
 use quorumbench_analysis::compare::judgement::Request;
 use quorumbench_analysis::limits::Limits;
-use quorumbench_analysis::lines::{Entry, Line, as_texts, for_terminal};
+use quorumbench_analysis::lines::{Entry, Line, for_terminal};
 use quorumbench_analysis::report::BadLine;
 use quorumbench_analysis::report::cli::{report_in, write};
 use quorumbench_analysis::safety::VIOLATION;
@@ -145,7 +145,7 @@ fn json_text(finished: &Finished, lines: &[Json], answer: &Answer) -> String {
     let mut document = json!({
         "schema": RUN_SCHEMA,
         "run": finished.dir.display().to_string(),
-        "answer": as_texts(&answer.lines()),
+        "answer": answer.texts(),
         "findings": answer.findings,
         "cells": answer.cells,
         "curves": answer.curves,
@@ -176,7 +176,7 @@ fn report_failure(finished: &Finished, verdict: &Verdict) {
         if finished.unstored.is_some() {
             note("the last point is printed, but not stored");
         }
-        let partial = finished.points.iter().filter(|point| PointRecord::from(*point).is_warned(PARTIAL)).count();
+        let partial = finished.stored.iter().filter(|line| PointWarning::text_in(line, PARTIAL).is_some()).count();
         let (done, planned, dir) = (finished.count() - partial, finished.planned, finished.dir.display());
         let is_violated = matches!(failure, RunError::Unsafe { .. });
         if finished.dir.join("points.jsonl").exists() {

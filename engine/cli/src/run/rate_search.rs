@@ -123,8 +123,8 @@ impl RateSearch<'_> {
         let mut point = self.point.clone();
         point.load.arrival = Arrival::Constant { rate: IDLE_RATE };
         point.until_answered = Some(IDLE_COMMANDS);
-        let outcome = self.measure(&point, Duration::ZERO, cluster::PATIENCE)?.outcome;
-        Ok(Duration::from_nanos(outcome.recording.service.min()))
+        let measured = self.measure(&point, Duration::ZERO, cluster::PATIENCE)?;
+        Ok(Duration::from_nanos(measured.recording.service.min()))
     }
 
     /// Returns the step of a closed loop's throughput. Its commands move in convoys, so an open loop may hold far more.
@@ -137,8 +137,8 @@ impl RateSearch<'_> {
         let outstanding = (CLOSED_BATCHES * point.batch.commands).min(most).max(point.load.clients);
         point.load.arrival = Arrival::Closed { outstanding };
         point.until_answered = Some(u64::from(MIN_ROUND_TRIPS) * outstanding as u64);
-        let outcome = self.measure(&point, 2 * self.round_trip, MIN_LENGTH.max(10 * self.round_trip))?.outcome;
-        Ok(ladder::step(outcome.recording.tally.completed.max(1) as f64 * 1e9 / outcome.window_ns as f64))
+        let measured = self.measure(&point, 2 * self.round_trip, MIN_LENGTH.max(10 * self.round_trip))?;
+        Ok(ladder::step(measured.recording.tally.completed.max(1) as f64 * 1e9 / measured.window_ns as f64))
     }
 
     /// Probes a step with at least so many commands. Returns whether the curve may go that high.
@@ -237,16 +237,14 @@ impl RateSearch<'_> {
 
     fn open_loop(&mut self, point: &Point, length: Duration) -> Result<PointRecord, DriveError> {
         let measured = &self.measure(point, warmup(point, self.run, length), length)?;
-        let Self { spec, run, .. } = *self;
-        let record = PointRecord::of("", point, 0, run.seed, measured);
-        let probe = Repetition { spec, point, run, measured, record, disk: None, is_checked: false, violation: None };
-        Ok(probe.with_warnings(Vec::new()))
+        Ok(Repetition::of_probe(self.spec, point, self.run, measured).with_warnings(Vec::new()))
     }
 
     fn measure(&mut self, point: &Point, warmup: Duration, duration: Duration) -> Result<Measured, DriveError> {
         let run = Run { warmup, duration, ..self.run };
         let progress = &mut |_| (self.probing)(point.load.arrival.rate());
-        cluster::measure_placed(point, run, run.seed, &[], Extras::default(), self.interrupted, progress)
+        let mut measured = cluster::measure(point, run, run.seed, &[], Extras::default(), self.interrupted, progress)?;
+        measured.failure.take().map_or(Ok(measured), Err)
     }
 
     /// Returns the length of a probe, in which a queue must outgrow both chance and the commands that are on their way.

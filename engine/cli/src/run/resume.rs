@@ -164,8 +164,9 @@ impl StoppedRun {
                 ));
             };
             let point = &points[point_run.point];
-            let restored = runner_of(point).restore(point, line, &mut finished, &mut references);
+            let restored = runner_of(point).restore(point, &line, &mut finished, &mut references);
             restored.map_err(|error| wrong(error.to_string()))?;
+            finished.stored.push(line);
         }
         Ok(Restored { finished, plan, references })
     }

@@ -307,8 +307,9 @@ impl Sweep<'_> {
         let hosts = hosts_of(&points);
         hosts.iter().for_each(|hosts| watch.add(hosts.watched()));
         // The round trip between cores is measured on this machine only.
-        let here = finished.points.iter().filter(|point| !point.is_virtual() && hosts.is_none());
-        let round_trips = here.flat_map(|point| point.core_round_trip_ns);
+        let here = finished.stored.iter().filter(|line| line["world"] != "virtual" && hosts.is_none());
+        let round_trips =
+            here.filter_map(|line| line["core_round_trip_ns"].as_array()).flatten().filter_map(Json::as_f64);
         let (doctor, doubts) = watch.end(&points, references.disks.values(), round_trips);
         finished.doubts = doubts;
         finished.unstored = dir.take_unstored();

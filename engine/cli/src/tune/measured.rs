@@ -16,6 +16,7 @@ use quorumbench_harness::results::{PointRecord, StoreError};
 use quorumbench_harness::spec::SpecError;
 use quorumbench_harness::text::console::{note, shown, typed};
 use quorumbench_harness::text::{thousands, time_text};
+use serde::Deserialize;
 use serde_json::Value as Json;
 
 use super::journal::{Step, run_folder};
@@ -197,10 +198,7 @@ impl<'a> Runner<'a> {
             None => None,
         };
         let stored = stored.expect("a successful run has a point");
-        let point = match finished.unstored {
-            Some(line) => serde_json::from_value(line).ok(),
-            None => finished.points.first().map(PointRecord::from),
-        };
+        let point = PointRecord::deserialize(&stored).ok();
         let mut seen = observed(&stored, point.as_ref(), self.slo, self.space.objective.aim);
         seen.figures.extend(proof.unwrap_or_default());
         for limit in &to_prove {

@@ -21,6 +21,5 @@ pub mod history;
 pub mod linearizability;
 pub mod witness;
 
-pub use crate::released::check::transactions;
 pub use history::{History, HistoryError, Op, Operation, OperationOutcome};
 pub use linearizability::{Limits, LinearizabilityReport, Verdict};

@@ -21,7 +21,7 @@ use std::time::Duration;
 use quorumbench_transports::Clock;
 use serde::{Deserialize, Serialize};
 
-use super::conductor::{Conducted, conduct};
+use super::conductor::conduct;
 use super::faults::running::Cluster as _;
 use super::nodes::setup::RecordOptions;
 use super::reports::control::Control;
@@ -149,9 +149,8 @@ fn counted_run(point: &Point, run: Run) -> Result<Counted, DriveError> {
     let control = Control::new(Clock::start());
     let mut world = Box::new(World::new(point, SEED, &[], RecordOptions::default(), &control, &mut || true));
     world.counter = Some(RoleCounter::new(hardware.map_err(failed)?));
-    let Conducted { plan, .. } = conduct(&mut *world, point, run, SEED, &[], &AtomicBool::new(false), &mut |_| ())?;
+    conduct(&mut *world, point, run, SEED, &[], &AtomicBool::new(false), &mut |_| ())?;
     let roles = world.counter.take().expect("the counter was set before the run").into_counts().map_err(failed)?;
-    let (outcome, _) = world.end()?.outcome(point, plan, &control).ok_or(DriveError::Interrupted)?;
-    let tally = outcome.recording.tally;
+    let tally = world.end()?.take_recording(&control).ok_or(DriveError::Interrupted)?.tally;
     Ok(Counted { commands: tally.intended - tally.unanswered, roles })
 }

@@ -24,7 +24,6 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use quorumbench_node::measure::live::Live;
 use quorumbench_transports::socket;
 
-use crate::check::witness::Trace;
 use crate::host;
 use crate::packets::Network;
 use crate::registry::SystemInfo;
@@ -50,7 +49,6 @@ pub use conductor::PATIENCE;
 use conductor::conduct;
 pub use faults::OBSERVED;
 pub use faults::downtime::LongestWait;
-pub use faults::outcome::Outcome;
 use faults::running::Cluster;
 pub(crate) use faults::running::StartCluster;
 pub use faults::{FaultReport, Side, SplitReport};
@@ -97,66 +95,9 @@ pub struct Extras {
 /// on the calling thread.
 ///
 /// # Errors
-/// [`DriveError`]; no thread, no process and no socket is left behind.
+/// [`DriveError`]; no thread, no process and no socket is left behind. A point that observes faults cannot be repeated, so it
+/// keeps its results, and has the error in [`Measured::failure`].
 pub fn measure(
-    point: &Point,
-    run: Run,
-    seed: u64,
-    faults: &[Fault],
-    interrupted: &AtomicBool,
-    progress: &mut dyn FnMut(Phase),
-) -> Result<Outcome, DriveError> {
-    measure_with(point, run, seed, faults, Extras::default(), interrupted, progress).map(|(outcome, _)| outcome)
-}
-
-/// Measures like [`measure`]; if `traced`, also returns every request, answer and applied command, for verification.
-///
-/// # Errors
-/// As [`measure`].
-pub fn measure_and_trace(
-    point: &Point,
-    run: Run,
-    seed: u64,
-    faults: &[Fault],
-    traced: bool,
-    interrupted: &AtomicBool,
-    progress: &mut dyn FnMut(Phase),
-) -> Result<(Outcome, Trace), DriveError> {
-    measure_with(point, run, seed, faults, Extras { traced, live: None }, interrupted, progress)
-}
-
-/// Measures like [`measure`], with [`Extras`]. The trace is empty unless `traced` is set.
-///
-/// # Errors
-/// As [`measure`].
-pub fn measure_with(
-    point: &Point,
-    run: Run,
-    seed: u64,
-    faults: &[Fault],
-    extras: Extras,
-    interrupted: &AtomicBool,
-    progress: &mut dyn FnMut(Phase),
-) -> Result<(Outcome, Trace), DriveError> {
-    measure_placed(point, run, seed, faults, extras, interrupted, progress).map(|all| (all.outcome, all.trace))
-}
-
-/// Measures like [`measure_with`], and also reports on hosts and stalls.
-pub fn measure_placed(
-    point: &Point,
-    run: Run,
-    seed: u64,
-    faults: &[Fault],
-    extras: Extras,
-    interrupted: &AtomicBool,
-    progress: &mut dyn FnMut(Phase),
-) -> Result<Measured, DriveError> {
-    let mut measured = measure_partly(point, run, seed, faults, extras, interrupted, progress)?;
-    measured.failure.take().map_or(Ok(measured), Err)
-}
-
-/// Measures like [`measure_placed`]. A point that observes faults cannot be repeated, so it keeps its results after a failure.
-pub fn measure_partly(
     point: &Point,
     run: Run,
     seed: u64,

@@ -3,7 +3,7 @@
 use std::sync::atomic::AtomicBool;
 
 use super::doubts::{Repetition, WarningKind};
-use crate::cluster::{Extras, Measured, measure_placed};
+use crate::cluster::{Extras, Measured, measure};
 use crate::results::PointRecord;
 use crate::spec::Spec;
 
@@ -27,10 +27,8 @@ pub(crate) fn simulate_edited(config: &str, set: &[&str], edit: fn(&mut Measured
     let spec = Spec::parse(&format!("name = 'x'\n{config}"), "x.toml", &overrides).unwrap_or_else(|it| panic!("{it}"));
     let (point, run) = (&spec.points()[0], spec.run());
     let interrupted = &AtomicBool::new(false);
-    let measured = measure_placed(point, run, run.seed, point.faults(), Extras::default(), interrupted, &mut |_| ());
+    let measured = measure(point, run, run.seed, point.faults(), Extras::default(), interrupted, &mut |_| ());
     let measured = &mut measured.expect("a simulated point");
     edit(measured);
-    let record = PointRecord::of("x", point, 0, run.seed, measured);
-    Repetition { spec: &spec, point, run, measured, record, disk: None, is_checked: false, violation: None }
-        .with_warnings(Vec::new())
+    Repetition::of_probe(&spec, point, run, measured).with_warnings(Vec::new())
 }

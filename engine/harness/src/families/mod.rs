@@ -6,13 +6,13 @@ pub(crate) mod consensus;
 mod editing;
 #[cfg(feature = "fuzzing")]
 pub mod fuzzing;
-pub(crate) mod gossip;
+pub mod gossip;
 mod libraries;
 mod quorums;
-pub(crate) mod stores;
-pub(crate) mod swim;
+pub mod stores;
+pub mod swim;
 pub mod systems;
-pub(crate) mod transactions;
+pub mod transactions;
 
 use crate::registry::Family;
 

@@ -48,6 +48,8 @@ pub struct Figure {
     pub(super) option: &'static str,
     /// The axis that sets the length of its unit, such as a round. Values at different settings of that axis do not compare.
     pub unit_axis: Option<&'static str>,
+    /// True for a time that is counted in protocol periods.
+    pub is_in_periods: bool,
     /// True for a share of the trials.
     pub is_share_of_trials: bool,
     /// For a time that some trials never come to, the name of the share of the trials that do.
@@ -157,6 +159,7 @@ pub const fn less(name: &'static str, place: &'static str, scale: Scale, definit
         is_awaited: |_, _| false,
         option: "",
         unit_axis: None,
+        is_in_periods: false,
         is_share_of_trials: false,
         finished_in: None,
         is_repeated: false,
@@ -231,6 +234,11 @@ impl Figure {
 
     pub(crate) const fn in_units_of(self, axis: &'static str) -> Self {
         Self { unit_axis: Some(axis), ..self }
+    }
+
+    #[must_use]
+    pub const fn in_periods(self) -> Self {
+        Self { is_in_periods: true, ..self }
     }
 
     pub(crate) const fn of_trials(self) -> Self {

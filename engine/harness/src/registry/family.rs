@@ -10,8 +10,8 @@ use serde_json::Value as Json;
 
 use super::ProtocolInfo;
 use crate::bundled::BundledConfig;
-use crate::check::witness::{Trace, WitnessViolation};
-use crate::cluster::{Measured, Outcome};
+use crate::check::witness::WitnessViolation;
+use crate::cluster::Measured;
 use crate::diagnosis::doubts::WarningKind;
 use crate::figures::{ResultKind, Table, TradeOff};
 use crate::results::{PointRecord, PointWarning};
@@ -46,11 +46,11 @@ pub struct Family {
     /// Returns the time that its users' work may go on after the window, without a fault.
     pub(crate) settling_time: fn(&Point) -> Duration,
     /// Verifies its own properties of a run with commands, after those of the logs.
-    pub check: fn(&Point, &Outcome, &Trace) -> Result<(), WitnessViolation>,
+    pub check: fn(&Point, &Measured) -> Result<(), WitnessViolation>,
     /// Says what the check has shown of these runs, if any is its own.
     pub checked: fn(&[&PointRecord]) -> Option<Checked>,
-    /// The part that it adds to the result lines of commands.
-    pub part: Option<LinePart>,
+    /// The parts that it adds to the result lines of commands.
+    pub parts: &'static [LinePart],
     /// Figures that it adds to the results of commands.
     pub tables: &'static [Table],
     /// The title of the report's section with these tables.
@@ -81,9 +81,9 @@ impl Family {
         workload: |_, _, _, _| None,
         coordination: |_, _, _| None,
         settling_time: |_| Duration::ZERO,
-        check: |_, _, _| Ok(()),
+        check: |_, _| Ok(()),
         checked: |_| None,
-        part: None,
+        parts: &[],
         tables: &[],
         title: "",
         results: &[],

@@ -8,9 +8,9 @@ use serde_json::{Map, Value as Json};
 
 use super::{
     CommandCost, EventLine, FaultLine, Histograms, HostsLine, Leaders, LinkStats, POINT_SCHEMA, Packets, Percentiles,
-    PointRecord, Polling, StorageStats, TransactionResult, WINDOW_BYTES, encode_histogram,
+    PointRecord, Polling, StorageStats, WINDOW_BYTES, encode_histogram,
 };
-use crate::cluster::{self, Event, FaultReport, LinkLine, Measured, Outcome, PacketsReport, Usage};
+use crate::cluster::{self, Event, FaultReport, LinkLine, Measured, PacketsReport, Usage};
 use crate::host::disk::Disk;
 use crate::remote::{HostsReport, UNLISTED};
 use crate::spec::keys::{CLIENT_LOSS, CONGESTION, GROUPS, OUTSTANDING, PRELOAD};
@@ -19,8 +19,7 @@ use crate::spec::{Emulation, FaultKind, Mover, Point, PreloadName, Value, quic_c
 impl PointRecord {
     /// Returns the result of a repetition, without its warnings and the reference measurements.
     pub fn of(name: &str, point: &Point, repetition: usize, seed: u64, measured: &Measured) -> Self {
-        let outcome = &measured.outcome;
-        let recording = &outcome.recording;
+        let recording = &measured.recording;
         let tally = recording.tally;
         // If all commands were given up, their times only tell how long the run was.
         let times = |all| if tally.is_void() { Percentiles::default() } else { Percentiles::from(all) };
@@ -34,39 +33,35 @@ impl PointRecord {
             world: if point.is_virtual() { "virtual" } else { "real" }.into(),
             seed,
             axes: point.axes(),
-            chosen: chosen(point, outcome),
-            offered_per_s: outcome.offered_per_s(point),
-            completed_per_s: tally.completed as f64 * 1e9 / outcome.window_ns as f64,
+            chosen: chosen(point, measured),
+            offered_per_s: measured.offered_per_s(point),
+            completed_per_s: tally.completed as f64 * 1e9 / measured.window_ns as f64,
             commands: tally.intended,
             errors: tally.unanswered,
             availability: availability(point, measured),
-            shed: outcome.shed(point),
+            shed: measured.shed(point),
             late: tally.late,
             resent: tally.resent,
-            window_ns: outcome.window_ns,
+            window_ns: measured.window_ns,
             response_ns: times(&recording.response),
             service_ns: times(&recording.service),
             send_lag_ns: Percentiles::from(&recording.send_lag),
-            staleness_ns: outcome.staleness.as_ref().map(|staleness| Percentiles::from(&staleness.times)),
-            merged_share: outcome.staleness.as_ref().and_then(Staleness::merged_share),
-            client_core_wait: outcome.client_core_wait(),
+            staleness_ns: measured.staleness.as_ref().map(|staleness| Percentiles::from(&staleness.times)),
+            merged_share: measured.staleness.as_ref().and_then(Staleness::merged_share),
+            client_core_wait: measured.client_core_wait(),
             cost: known_cost(point, cost(point, measured)),
-            polling: polling(point, outcome),
-            link: (point.network.emulation != Emulation::None).then(|| link(point, outcome)),
-            memory: outcome.memory,
-            interference: outcome.interference,
-            leaders: Some(leaders(point, outcome)),
-            events: outcome.events.iter().filter(|event| !is_of_further_core(point, event)).map(event).collect(),
-            faults: outcome
+            polling: polling(point, measured),
+            link: (point.network.emulation != Emulation::None).then(|| link(point, measured)),
+            memory: measured.memory,
+            interference: measured.interference,
+            leaders: Some(leaders(point, measured)),
+            events: measured.events.iter().filter(|event| !is_of_further_core(point, event)).map(event).collect(),
+            faults: measured
                 .faults
                 .iter()
                 .zip(effects)
                 .map(|(fault, effect)| fault_line(point, fault, effect))
                 .collect(),
-            transactions: recording
-                .transactions
-                .as_ref()
-                .map(|recorded| TransactionResult::of(point, recorded, outcome.window_ns)),
             histograms: Histograms {
                 response: encode_histogram(&recording.response),
                 service: encode_histogram(&recording.service),
@@ -107,21 +102,21 @@ impl PointRecord {
 }
 
 impl StorageStats {
-    pub fn of(point: &Point, disk: &Disk, outcome: &Outcome) -> Self {
-        let counters = outcome.replicas.counters;
-        let per_second = |count: u64| count as f64 * 1e9 / outcome.window_ns as f64;
+    pub fn of(point: &Point, disk: &Disk, measured: &Measured) -> Self {
+        let counters = measured.replicas.counters;
+        let per_second = |count: u64| count as f64 * 1e9 / measured.window_ns as f64;
         // Each replica that has a command's group syncs that command.
         let syncs_of_one = counters.file_syncs as f64 / point.holders() as f64;
         Self {
             file_system: disk.file_system.clone(),
             syncs_per_s: per_second(counters.file_syncs),
-            commands_per_sync: (syncs_of_one > 0.0).then(|| outcome.recording.tally.completed as f64 / syncs_of_one),
+            commands_per_sync: (syncs_of_one > 0.0).then(|| measured.recording.tally.completed as f64 / syncs_of_one),
             writes_per_s: per_second(counters.file_writes),
             written_bytes_per_s: per_second(counters.file_bytes),
-            write_ns: Percentiles::from(&outcome.log_writes),
+            write_ns: Percentiles::from(&measured.log_writes),
             alone_ns: Percentiles::from(&disk.syncs),
             together_ns: Percentiles::from(&disk.together),
-            write_histogram: encode_histogram(&outcome.log_writes),
+            write_histogram: encode_histogram(&measured.log_writes),
             alone_histogram: encode_histogram(&disk.syncs),
         }
     }
@@ -130,20 +125,19 @@ impl StorageStats {
 /// Returns the share of commands that were answered in time. Blocked users of a closed loop send nothing, so there each command
 /// weighs as much as the time that it took, and the time of a client that is down is lost. An error of a system blocks nobody.
 fn availability(point: &Point, measured: &Measured) -> Option<f64> {
-    let outcome = &measured.outcome;
-    let Recording { tally, response, .. } = &outcome.recording;
+    let Recording { tally, response, .. } = &measured.recording;
     if measured.server_error().is_some() {
         return Some(1.0 - tally.unanswered as f64 / tally.intended as f64);
     }
     let timeout = point.load.timeout.or(point.sheds().then_some(Duration::MAX)).filter(|_| tally.intended > 0)?;
-    let failed = (tally.unanswered + outcome.shed(point)) as f64 / tally.intended as f64;
+    let failed = (tally.unanswered + measured.shed(point)) as f64 / tally.intended as f64;
     if point.load.arrival.is_open() || tally.is_void() {
         return Some(1.0 - failed);
     }
     let weight = timeout.as_nanos() as f64 / response.mean().max(1.0);
-    let window_ns = outcome.window_ns.cast_signed();
+    let window_ns = measured.window_ns.cast_signed();
     let of_clients =
-        outcome.faults.iter().filter(|fault| fault.node.is_some_and(|node| node.0 as usize >= point.replica_nodes()));
+        measured.faults.iter().filter(|fault| fault.node.is_some_and(|node| node.0 as usize >= point.replica_nodes()));
     let down_ns =
         of_clients.filter_map(|fault| Some(fault.until_ns.unwrap_or(window_ns).min(window_ns) - fault.at_ns?));
     let down = down_ns.sum::<i64>() as f64 / window_ns as f64 / point.load.clients as f64;
@@ -151,7 +145,7 @@ fn availability(point: &Point, measured: &Measured) -> Option<f64> {
 }
 
 /// Returns the settings that the program or the protocol chose, unless they are axes, and the number of threads that nodes shared.
-fn chosen(point: &Point, outcome: &Outcome) -> Map<String, Json> {
+fn chosen(point: &Point, measured: &Measured) -> Map<String, Json> {
     let preload = if point.preloads() { PreloadName::On } else { PreloadName::Off };
     let is_open = point.coordinate(&PRELOAD) == Some(&Value::Choice(PreloadName::Auto.name()));
     let mut chosen = Map::from_iter(is_open.then(|| (PRELOAD.coordinate.into(), preload.name().into())));
@@ -166,12 +160,12 @@ fn chosen(point: &Point, outcome: &Outcome) -> Map<String, Json> {
         chosen.insert(GROUPS.coordinate.into(), point.cluster.groups.into());
     }
     chosen.extend(
-        (!point.is_virtual()).then(|| ("pin".into(), point.pin_on(outcome.cores, point.nodes()).name().into())),
+        (!point.is_virtual()).then(|| ("pin".into(), point.pin_on(measured.cores, point.nodes()).name().into())),
     );
     chosen.extend(point.commit_notice().map(|notice| ("commit_notice".into(), notice.name().into())));
     let axes = point.axes();
     chosen.retain(|name, _| !axes.contains_key(name));
-    chosen.extend(outcome.shared_threads(point).map(|threads| ("threads".into(), threads.into())));
+    chosen.extend(measured.shared_threads(point).map(|threads| ("threads".into(), threads.into())));
     chosen
 }
 
@@ -180,9 +174,9 @@ fn is_of_further_core(point: &Point, event: &Event) -> bool {
     (point.servers()..point.replica_nodes()).contains(&(event.node.0 as usize))
 }
 
-fn leaders(point: &Point, outcome: &Outcome) -> Leaders {
+fn leaders(point: &Point, measured: &Measured) -> Leaders {
     let led =
-        |at: usize| point.by_replica(outcome.groups_led.iter().map(|led| led[at]).enumerate(), u32::saturating_add);
+        |at: usize| point.by_replica(measured.groups_led.iter().map(|led| led[at]).enumerate(), u32::saturating_add);
     let regions = point.region_names().into_iter().take(point.servers()).map(str::to_owned).collect();
     Leaders { start: led(0), end: led(1), regions, uneven: point.is_uneven() }
 }
@@ -216,11 +210,11 @@ fn fault_line(point: &Point, fault: &FaultReport, effect: &Effect) -> FaultLine 
 }
 
 /// Returns the cost of polling before a sleep. Nodes that never sleep have none: all their CPU time counts.
-fn polling(point: &Point, outcome: &Outcome) -> Polling {
+fn polling(point: &Point, measured: &Measured) -> Polling {
     if point.cluster.wait.polls() {
         return Polling::default();
     }
-    let (replicas, clients) = (outcome.replicas.counters, outcome.clients.counters);
+    let (replicas, clients) = (measured.replicas.counters, measured.clients.counters);
     Polling {
         replica_cpu_ns: replicas.polling_cpu_ns,
         client_cpu_ns: clients.polling_cpu_ns,
@@ -230,26 +224,25 @@ fn polling(point: &Point, outcome: &Outcome) -> Polling {
 }
 
 fn cost(point: &Point, measured: &Measured) -> CommandCost {
-    let outcome = &measured.outcome;
-    let completed = outcome.recording.tally.completed;
+    let completed = measured.recording.tally.completed;
     let per_command = |sum: u64| if completed > 0 { sum as f64 / completed as f64 } else { f64::NAN };
-    let both = |of: fn(&Usage) -> u64| per_command(of(&outcome.replicas) + of(&outcome.clients));
-    let polling = polling(point, outcome);
+    let both = |of: fn(&Usage) -> u64| per_command(of(&measured.replicas) + of(&measured.clients));
+    let polling = polling(point, measured);
     let polling_cpu_ns = polling.replica_cpu_ns + polling.client_cpu_ns;
     let with_polling = |usage: &Usage| usage.cpu_ns + usage.counters.polling_cpu_ns;
     let per_slot = |sum: u64| (measured.slots > 0).then(|| sum as f64 / measured.slots as f64);
-    let NodeStats { commands, slots, .. } = outcome.busiest;
+    let NodeStats { commands, slots, .. } = measured.busiest;
     CommandCost {
-        cpu_ns_per_command: per_command(outcome.process_cpu_ns.saturating_sub(polling_cpu_ns)),
-        replica_cpu_ns_per_command: per_command(with_polling(&outcome.replicas) - polling.replica_cpu_ns),
-        client_cpu_ns_per_command: per_command(with_polling(&outcome.clients) - polling.client_cpu_ns),
+        cpu_ns_per_command: per_command(measured.process_cpu_ns.saturating_sub(polling_cpu_ns)),
+        replica_cpu_ns_per_command: per_command(with_polling(&measured.replicas) - polling.replica_cpu_ns),
+        client_cpu_ns_per_command: per_command(with_polling(&measured.clients) - polling.client_cpu_ns),
         syscalls_per_command: both(|usage| usage.counters.syscalls),
         copied_bytes_per_command: both(|usage| usage.counters.copied_bytes),
         wire_bytes_per_command: both(|usage| usage.counters.sent_bytes),
         commands_per_slot: if slots > 0 { commands as f64 / slots as f64 } else { f64::NAN },
-        messages_per_slot: per_slot(outcome.together.messages),
-        bytes_per_slot: per_slot(outcome.together.message_bytes),
-        rounds_per_slot: per_slot(outcome.together.rounds),
+        messages_per_slot: per_slot(measured.together.messages),
+        bytes_per_slot: per_slot(measured.together.message_bytes),
+        rounds_per_slot: per_slot(measured.together.rounds),
     }
 }
 
@@ -264,7 +257,7 @@ fn known_cost(point: &Point, mut cost: CommandCost) -> CommandCost {
     cost
 }
 
-fn link(point: &Point, outcome: &Outcome) -> LinkStats {
+fn link(point: &Point, measured: &Measured) -> LinkStats {
     let packets = |report: &PacketsReport| {
         let (all, effort) = (report.together(), report.effort);
         Packets {
@@ -273,17 +266,17 @@ fn link(point: &Point, outcome: &Outcome) -> LinkStats {
             loss: all.lost as f64 / all.packets.max(1) as f64,
             all,
             overrun: effort.map(|effort| effort.overrun),
-            mover_busy: effort.map(|effort| effort.busy(outcome.window_ns)),
+            mover_busy: effort.map(|effort| effort.busy(measured.window_ns)),
             links: report.links.clone(),
         }
     };
     // The kernel does not tell how late it sends packets.
-    let lateness = (point.network.mover != Mover::Netem).then_some(&outcome.lateness);
+    let lateness = (point.network.mover != Mover::Netem).then_some(&measured.lateness);
     LinkStats {
         shortest_ns: point.shortest_way().as_nanos() as u64,
         late_ns: lateness.map(Percentiles::from),
         late_histogram: lateness.map(encode_histogram),
-        packets: outcome.packets.as_ref().map(packets),
+        packets: measured.packets.as_ref().map(packets),
     }
 }
 

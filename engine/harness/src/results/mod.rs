@@ -7,10 +7,10 @@ mod bottleneck;
 mod counters;
 mod encode;
 mod latest;
-mod line;
 mod machines;
 mod measured;
 mod operations;
+mod parts;
 mod percentiles;
 mod point;
 mod point_warning;
@@ -27,9 +27,10 @@ pub use bottleneck::{Bottleneck, Resource};
 pub use counters::OwnCount;
 pub use encode::{log_head, log_line};
 pub use latest::{RESULTS, latest_runs};
-pub use line::{FamilyParts, PointLine};
 pub use machines::Machines;
 pub use operations::ByOperation;
+pub use parts::FamilyParts;
+pub(crate) use parts::or_default;
 pub use percentiles::Percentiles;
 pub(crate) use percentiles::number_or_nan;
 pub(crate) use point::axis_text;
@@ -50,11 +51,9 @@ pub use stored::{
     shared_unasked,
 };
 pub(crate) use trials::NodeHosts;
-pub use trials::TrialsLine;
 pub use trials::{NodeLinks, Real, Spread};
 
 pub use crate::figures::POINT_SCHEMA;
-pub use crate::released::results::*;
 
 /// The version of `run --json`.
 pub const RUN_SCHEMA: &str = "quorumbench.run/1";

@@ -43,11 +43,6 @@ impl PointWarning {
         stored_in(line).map(split).find(|(own, _)| *own == code).map(|(_, text)| text)
     }
 
-    /// Converts warnings to their stored form, for the released types that hold it.
-    pub fn to_stored(warnings: &[Self]) -> Vec<String> {
-        warnings.iter().map(Self::to_string).collect()
-    }
-
     pub fn code(&self) -> &str {
         &self.code
     }

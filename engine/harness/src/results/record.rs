@@ -1,19 +1,18 @@
-//! The typed result of a point with commands. New fields go here; the released `PointResult` is built from it, and does not grow.
+//! The stored line of a point with commands.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use quorumbench_node::measure::{BIN_NS, Effect, INTERVAL_NS, Outage, Recording, SLICE_NS, Timeline};
 use schemars::JsonSchema;
-use serde::de::DeserializeOwned;
-use serde::{Deserialize, Deserializer, Serialize};
+use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value as Json};
 
 #[cfg(doc)]
 use super::POINT_SCHEMA;
-use super::TransactionResult;
 use super::bottleneck::Bottleneck;
 use super::counters::OwnCount;
 use super::operations::ByOperation;
+use super::parts::{FamilyParts, or_default};
 use super::percentiles::Percentiles;
 use super::point::{
     CommandCost, EventLine, FaultLine, Floor, Histograms, Leaders, LinkStats, Polling, StorageStats, axis_text,
@@ -25,8 +24,9 @@ use crate::host::Interference;
 use crate::host::instructions::Instructions;
 use crate::spec::ProtocolName;
 
-/// The result of one repetition of one point with commands.
+/// A line of `points.jsonl`: one repetition of one point.
 #[derive(Debug, Default, Serialize, Deserialize, JsonSchema)]
+#[schemars(rename = "PointResult")]
 pub struct PointRecord {
     /// Version of this format: [`POINT_SCHEMA`].
     pub schema: String,
@@ -123,9 +123,6 @@ pub struct PointRecord {
     /// Results of the faults, in the order of the config, each as often as it was to happen.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub faults: Vec<FaultLine>,
-    /// Figures of transactions; absent where clients send single commands.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub transactions: Option<TransactionResult>,
     /// Round trip of a cache line between two cores, before and after: a virtual machine's cores move.
     pub core_round_trip_ns: [f64; 2],
     /// The full histograms.
@@ -181,6 +178,8 @@ pub struct PointRecord {
     /// The CPU of each node on its host, replicas first; absent on one machine, and unless all nodes were pinned.
     #[serde(default, deserialize_with = "or_default", skip_serializing_if = "Vec::is_empty")]
     pub host_cpus: Vec<usize>,
+    #[serde(flatten)]
+    pub parts: FamilyParts,
 }
 
 /// The hosts that a point ran on.
@@ -250,11 +249,6 @@ impl PointRecord {
         let named = |axis: &&str| Some(format!("{axis}={}", self.axis(axis))).filter(|_| self.axes.contains_key(*axis));
         axes.iter().filter_map(named).collect::<Vec<_>>().join("/")
     }
-}
-
-/// Reads a part of a line that a run can do without, so that a part that cannot be read does not hide the rest.
-fn or_default<'de, D: Deserializer<'de>, T: DeserializeOwned + Default>(deserializer: D) -> Result<T, D::Error> {
-    Ok(T::deserialize(&Json::deserialize(deserializer)?).unwrap_or_default())
 }
 
 impl Steps {

@@ -14,7 +14,7 @@ use serde::Serialize;
 use serde_json::{Value as Json, json};
 
 use super::stored::{ReadError, read_lines, read_manifest};
-use super::{ConvergenceResult, DetectionResult, EpidemicResult, Percentiles, PointLine, encode};
+use super::{Percentiles, PointRecord, encode};
 use crate::spec::SpecError;
 use crate::text::files::MAX_RECORD;
 use crate::text::terminal::harmless;
@@ -169,12 +169,11 @@ impl RunDir {
     pub fn append_point(
         &mut self,
         index: usize,
-        stored: &PointLine<'_>,
+        result: &PointRecord,
         label: &str,
         recording: &Recording,
         ended: SystemTime,
     ) -> Result<(), StoreError> {
-        let result = stored.record;
         let began = self.since_start(ended).saturating_sub(Duration::from_nanos(result.window_ns));
         let (mut csv, mut hlog) = (String::new(), Vec::new());
         for (second, interval) in recording.intervals.iter().enumerate() {
@@ -191,11 +190,11 @@ impl RunDir {
         let (intervals, latency) = (self.intervals.len, self.latency.len);
         let appended = self.intervals.append(csv.as_bytes());
         let appended =
-            appended.and_then(|()| self.latency.append(&hlog)).and_then(|()| self.points.append_line(stored));
+            appended.and_then(|()| self.latency.append(&hlog)).and_then(|()| self.points.append_line(result));
         if appended.is_err() {
             self.intervals.cut_back(intervals);
             self.latency.cut_back(latency);
-            self.unstored = Some(json!(stored));
+            self.unstored = Some(json!(result));
         }
         appended
     }
@@ -203,21 +202,6 @@ impl RunDir {
     /// Returns the time from the start of the run to `moment`, which must be recent.
     fn since_start(&self, moment: SystemTime) -> Duration {
         (self.before + self.opened.elapsed()).saturating_sub(moment.elapsed().unwrap_or_default())
-    }
-
-    /// Appends the results of a gossip point, which have no intervals or response times.
-    pub fn append_epidemic(&mut self, result: &EpidemicResult) -> Result<(), StoreError> {
-        self.append_line(result)
-    }
-
-    /// Appends the results of a point whose replicas reconcile, which have no intervals or response times.
-    pub fn append_convergence(&mut self, result: &ConvergenceResult) -> Result<(), StoreError> {
-        self.append_line(result)
-    }
-
-    /// Appends the results of a point of failure detection, which have no intervals or response times.
-    pub fn append_detection(&mut self, result: &DetectionResult) -> Result<(), StoreError> {
-        self.append_line(result)
     }
 
     /// Appends the line of a point without intervals or response times.
@@ -230,8 +214,7 @@ impl RunDir {
         self.unstored.take()
     }
 
-    /// Records the number of finished points in the manifest. If this fails, the points that [`append`](Self::append)
-    /// stored stay valid.
+    /// Records the number of finished points in the manifest. If this fails, the points that were appended stay valid.
     pub fn progress(&mut self, points: usize) -> Result<(), StoreError> {
         self.write_manifest("running", points)
     }

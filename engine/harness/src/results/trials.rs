@@ -7,19 +7,8 @@ use super::percentiles::{Percentiles, number_or_nan};
 use crate::host::Interference;
 use crate::sorting::SharedSort;
 
-/// A line of `points.jsonl` for a point with trials: one run of all of them.
-#[derive(Serialize, JsonSchema)]
-#[schemars(rename = "{R}")]
-pub struct TrialsLine<R> {
-    #[serde(flatten)]
-    pub(crate) result: R,
-    /// The machines of `--hosts`; absent on one machine.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(crate) hosts: Option<NodeHosts>,
-}
-
 /// The machines that shared the nodes of a point.
-#[derive(Clone, Debug, Serialize, JsonSchema)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub(crate) struct NodeHosts {
     /// The machine of each process. Node i lived in process i modulo their number.
     pub(crate) names: Vec<String>,

@@ -4,12 +4,12 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
-use serde_json::{Value as Json, json};
+use serde_json::Value as Json;
 
 use super::observer::is_same_cause;
 use crate::check::witness::WitnessViolation;
 use crate::cluster::DriveError;
-use crate::results::{ConvergenceResult, DetectionResult, EpidemicResult, PointResult, StoreError, read_lines};
+use crate::results::StoreError;
 use crate::text::prefix;
 
 /// Completely or partly finished run, stored on disk.
@@ -17,14 +17,8 @@ use crate::text::prefix;
 pub struct Finished {
     /// Folder of the run.
     pub dir: PathBuf,
-    /// Results of points with commands, in the order in which they were run.
-    pub points: Vec<PointResult>,
-    /// Results of gossip points.
-    pub epidemics: Vec<EpidemicResult>,
-    /// Results of points whose replicas reconcile.
-    pub convergences: Vec<ConvergenceResult>,
-    /// Results of points of failure detection.
-    pub detections: Vec<DetectionResult>,
+    /// The lines of `points.jsonl`, in the order in which their points were run.
+    pub stored: Vec<Json>,
     /// Events on the machine that cast doubt on the whole run, a line each.
     pub doubts: Vec<String>,
     /// Number of planned points, each repetition counted.
@@ -33,7 +27,7 @@ pub struct Finished {
     pub failure: Option<RunError>,
     /// Points that could not be measured.
     pub failed: Vec<FailedPoint>,
-    /// Line of the point that was measured last, if it could not be stored. It is in none of the lists above.
+    /// Line of the point that was measured last, if it could not be stored.
     pub unstored: Option<Json>,
 }
 
@@ -55,28 +49,12 @@ impl Finished {
 
     /// Returns the number of finished points.
     pub fn count(&self) -> usize {
-        self.points.len() + self.epidemics.len() + self.convergences.len() + self.detections.len()
+        self.stored.len()
     }
 
     /// Returns the lines of all measured points, stored or not.
     pub fn lines(&self) -> Vec<Json> {
-        let mut lines = self.stored_lines();
-        lines.extend(self.unstored.clone());
-        lines
-    }
-
-    /// Returns the lines of `points.jsonl`. If they cannot be read, the results stand in, which lack the effects of faults.
-    fn stored_lines(&self) -> Vec<Json> {
-        if let Ok(stored) = read_lines(&self.dir.join("points.jsonl"))
-            && stored.lines.len() == self.count()
-        {
-            return stored.lines;
-        }
-        let mut lines: Vec<_> = self.points.iter().map(|point| json!(point)).collect();
-        lines.extend(self.epidemics.iter().map(|epidemic| json!(epidemic)));
-        lines.extend(self.convergences.iter().map(|convergence| json!(convergence)));
-        lines.extend(self.detections.iter().map(|detection| json!(detection)));
-        lines
+        self.stored.iter().chain(&self.unstored).cloned().collect()
     }
 
     /// Returns true if the run ended before all points were tried.

@@ -2,8 +2,9 @@
 
 use std::path::Path;
 use std::sync::atomic::AtomicBool;
-use std::time::Duration;
+use std::time::{Duration, SystemTime};
 
+use quorumbench_node::measure::Recording;
 use serde::Serialize;
 use serde_json::{Value as Json, json};
 
@@ -54,19 +55,32 @@ pub struct Job<'a> {
 /// Returns the trials that a result line should have to decide on an SLO; `None` if it has enough.
 pub type WantedTrials<'a> = dyn Fn(&Json) -> Option<usize> + 'a;
 
+/// Measures the trials of a point, and returns their line.
+type MeasureTrials<L> = fn(&mut Job<'_>, &Point) -> Result<L, DriveError>;
+
 impl Job<'_> {
-    /// Hands the stored result of a point with commands to the observer and to the finished run.
-    pub fn add_finished(&mut self, record: &PointRecord) {
-        let result = record.into();
-        self.observer.finished(&result);
-        self.finished.points.push(result);
+    /// Stores the line of a point with commands, whose window closed at `ended`.
+    pub fn store(&mut self, record: &PointRecord, recording: &Recording, ended: SystemTime) -> Result<(), RunError> {
+        self.dir.append_point(self.finished.count(), record, self.label, recording, ended)?;
+        self.add_finished(json!(record));
+        Ok(())
+    }
+
+    /// Measures the trials of the point, and stores their line.
+    pub fn run_trials<L: Serialize>(&mut self, measure: MeasureTrials<L>) -> Result<(), RunError> {
+        let line = self.with_enough_trials(measure)?;
+        self.dir.append_line(&line)?;
+        self.add_finished(json!(line));
+        Ok(())
+    }
+
+    fn add_finished(&mut self, line: Json) {
+        self.observer.finished(&line);
+        self.finished.stored.push(line);
     }
 
     /// Measures the trials of the point, and starts again with more for as long as more are wanted and affordable.
-    pub(crate) fn with_enough_trials<L: Serialize>(
-        &mut self,
-        measure: fn(&mut Job<'_>, &Point) -> Result<L, DriveError>,
-    ) -> Result<L, RunError> {
+    fn with_enough_trials<L: Serialize>(&mut self, measure: MeasureTrials<L>) -> Result<L, RunError> {
         let mut point = self.point.clone();
         loop {
             let line = measure(self, &point).map_err(|source| RunError::of_point(self.label, source))?;

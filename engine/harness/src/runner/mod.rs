@@ -22,11 +22,11 @@ pub trait Runner: Sync {
     /// Measures a repetition of a point, stores the result, and reports it to the observer.
     fn run(&self, job: Job<'_>) -> Result<(), RunError>;
 
-    /// Adds the stored result of `point` to a run that is resumed.
+    /// Checks the stored line of `point` in a run that is resumed, and recovers what later points need of it.
     fn restore(
         &self,
         point: &Point,
-        line: Json,
+        line: &Json,
         finished: &mut Finished,
         references: &mut References,
     ) -> serde_json::Result<()>;

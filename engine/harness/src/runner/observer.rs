@@ -4,9 +4,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use quorumbench_node::measure::live::Live;
+use serde_json::Value as Json;
 
 use crate::cluster::Phase;
-use crate::results::{ConvergenceResult, DetectionResult, EpidemicResult, PointResult};
 
 /// Receives the progress of a run.
 pub trait Observer {
@@ -30,17 +30,11 @@ pub trait Observer {
     fn warn(&mut self, _warning: &str) {}
     /// Reports that the point could not be measured; the run continues with the next.
     fn failed(&mut self, _why: &str) {}
-    /// Reports that the point is finished and stored.
-    fn finished(&mut self, _result: &PointResult) {}
+    /// Receives the line of the point, once it is stored.
+    fn finished(&mut self, _line: &Json) {}
     /// Reports that the ratios of the answer are known to within the share `precision`, after so many rounds. A run with
     /// `run.repetitions = "auto"` does so before it adds rounds. The precision is zero while there is none to tell.
     fn precision(&mut self, _rounds: usize, _precision: f64) {}
-    /// Reports that a gossip point is finished and stored.
-    fn spread(&mut self, _result: &EpidemicResult) {}
-    /// Reports that a point whose replicas reconcile is finished and stored.
-    fn converged(&mut self, _result: &ConvergenceResult) {}
-    /// Reports that a point of failure detection is finished and stored.
-    fn detected(&mut self, _result: &DetectionResult) {}
 }
 
 /// Point that will be run.

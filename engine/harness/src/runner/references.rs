@@ -7,7 +7,7 @@ use std::path::PathBuf;
 use super::finished::RunError;
 use crate::cluster::nodes::log::LogFolder;
 use crate::diagnosis::doubts::warned;
-use crate::diagnosis::warnings::Warning;
+use crate::diagnosis::rules::baseline::slow_floor;
 use crate::figures::Figure;
 use crate::host::disk::Disk;
 use crate::host::instructions::Instructions;
@@ -100,7 +100,7 @@ impl References {
             let Some(floor) = floor else { return Ratios::default() };
             if own.is_faster_than(&floor, noise) {
                 let (per_s, p50_ns) = (floor.completed_per_s, floor.times.map(|times| times.p50));
-                result.warnings.push((&Warning::SlowFloor { floor: name, per_s, p50_ns }).into());
+                result.warnings.push(slow_floor(name, per_s, p50_ns));
                 return Ratios::default();
             }
             own.over(&floor)

@@ -130,7 +130,7 @@ pub(super) const fn best_end(figure: Figure) -> &'static str {
 pub(in crate::answer) fn with_unit(figure: Figure, value: f64) -> String {
     match figure.scale {
         Scale::PerSecond => figure.short_text(value) + "/s",
-        _ if figure.is_in_periods() => figure.text(value) + " periods",
+        _ if figure.is_in_periods => figure.text(value) + " periods",
         _ => figure.text(value),
     }
 }

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
-use quorumbench_harness::results::PointResult;
+use quorumbench_harness::results::PointRecord;
 use quorumbench_harness::sorting::SharedSort;
 use quorumbench_harness::text::{thousands, time_text};
 use ratatui::Frame;
@@ -49,7 +49,7 @@ impl TuiView {
     }
 
     /// Adds a finished point to its curve.
-    pub(crate) fn add(&mut self, label: &str, result: &PointResult) {
+    pub(crate) fn add(&mut self, label: &str, result: &PointRecord) {
         let is_load = |part: &&str| ["rate=", "outstanding="].iter().any(|axis| part.starts_with(axis));
         let parts: Vec<&str> = label.split('/').filter(|part| !is_load(part)).collect();
         let key = if parts.concat().is_empty() { result.axis("protocol") } else { parts.join(" ") };
@@ -170,7 +170,7 @@ mod tests {
     use quorumbench_harness::results::{POINT_SCHEMA, Percentiles};
     use quorumbench_node::measure::live::Figures;
 
-    fn point(protocol: &str, rate: f64, p99_us: u64) -> PointResult {
+    fn point(protocol: &str, rate: f64, p99_us: u64) -> PointRecord {
         let times = Percentiles { p50: p99_us * 500, p99: p99_us * 1000, count: 1, ..Percentiles::default() };
         let line = json!({
             "schema": POINT_SCHEMA, "name": "x", "repetition": 0, "world": "real", "seed": 1,

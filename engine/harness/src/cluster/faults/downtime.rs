@@ -1,11 +1,10 @@
 //! The downtime that no fault accounts for: the longest wait, which SLOs judge, and the outage that an answer mentions.
 
-use quorumbench_node::measure::{Outage, Wait, Window};
+use quorumbench_node::measure::{Outage, Recording, Wait, Window};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::outcome::Outcome;
-use crate::cluster::reports::event::has_election;
+use crate::cluster::reports::event::{Event, has_election};
 use crate::registry::wait_for_blocks;
 use crate::spec::Point;
 
@@ -18,31 +17,39 @@ pub struct LongestWait {
     is_lower_bound: bool,
 }
 
-impl Outcome {
+/// The measurements of a point in which its waits show.
+pub(crate) struct Downtime<'a> {
+    pub(crate) point: &'a Point,
+    pub(crate) recording: &'a Recording,
+    pub(crate) events: &'a [Event],
+}
+
+impl Downtime<'_> {
     /// Returns the longest outage that no fault began, if it stands out. A point without faults has only its longest wait.
-    pub(crate) fn other_outage(&self, point: &Point, longest_wait: Option<(Wait, Window)>) -> Option<Outage> {
+    pub(crate) fn other_outage(&self, longest_wait: Option<(Wait, Window)>) -> Option<Outage> {
         let alone = longest_wait.map(|(Wait { during, .. }, window)| Outage {
             at_ns: during.start.saturating_since(window.from),
             length_ns: during.end.min(window.until).saturating_since(during.start),
             lasted: during.end >= window.until,
-            of: if point.load.clients * usize::from(point.cluster.groups) > 1 { "some commands" } else { "" }.into(),
+            of: if self.point.load.clients * usize::from(self.point.cluster.groups) > 1 { "some commands" } else { "" }
+                .into(),
         });
         let others = self.recording.timeline.iter().flat_map(|timeline| timeline.other_outages.clone());
-        others.chain(alone).filter(|outage| self.stands_out(point, outage)).max_by_key(|outage| outage.length_ns)
+        others.chain(alone).filter(|outage| self.stands_out(outage)).max_by_key(|outage| outage.length_ns)
     }
 
     /// Returns the longest wait, given its length; `None` for a point that can have no faults.
-    pub(crate) fn longest_wait(&self, point: &Point, length_ns: u64) -> Option<LongestWait> {
+    pub(crate) fn longest_wait(&self, length_ns: u64) -> Option<LongestWait> {
         let others = &self.recording.timeline.as_ref()?.other_outages;
-        let is_lower_bound = others.iter().any(|outage| outage.lasted && self.stands_out(point, outage));
+        let is_lower_bound = others.iter().any(|outage| outage.lasted && self.stands_out(outage));
         Some(LongestWait { length_ns, is_lower_bound })
     }
 
-    fn stands_out(&self, point: &Point, outage: &Outage) -> bool {
+    fn stands_out(&self, outage: &Outage) -> bool {
         let service = &self.recording.service;
-        let by_design_ns = wait_for_blocks(point).max(8 * point.longest_way()).as_nanos() as u64;
+        let by_design_ns = wait_for_blocks(self.point).max(8 * self.point.longest_way()).as_nanos() as u64;
         let usual_ns = longest_usual_wait_ns(service.value_at_quantile(0.5)).max(by_design_ns);
-        has_election(&self.events, &(outage.at_ns..outage.at_ns + outage.length_ns))
+        has_election(self.events, &(outage.at_ns..outage.at_ns + outage.length_ns))
             || outage.length_ns > usual_ns.max(MIN_OTHER_OUTAGE_NS) && !service.is_empty()
     }
 }

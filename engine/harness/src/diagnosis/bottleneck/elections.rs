@@ -9,9 +9,9 @@ impl Evidence<'_> {
     /// Names the election timeout, if arithmetic explains the loss of a leader, or timeouts took much of the window.
     pub(super) fn elections(&self) -> Option<Bottleneck> {
         let Self { point, .. } = self;
-        let outcome = &self.measured.outcome;
+        let measured = self.measured;
         let protocol = point.cluster.protocol;
-        if !protocol.elects() || !protocol.info().uses_transports || !has_lost_a_leader(point, outcome) {
+        if !protocol.elects() || !protocol.info().uses_transports || !has_lost_a_leader(point, measured) {
             return None;
         }
         let key = ELECTION_TIMEOUT.full();
@@ -28,9 +28,9 @@ impl Evidence<'_> {
         }
         // Each replica of a group counts each election.
         let per_group =
-            outcome.together.leader_changes as f64 / point.copies() as f64 / f64::from(point.cluster.groups);
-        let is_leaderless = outcome.groups_led.iter().all(|led| *led == [0, 0]);
-        let is_frequent = per_group * timeout.as_nanos() as f64 >= MIN_TIMED_OUT * outcome.window_ns as f64;
+            measured.together.leader_changes as f64 / point.copies() as f64 / f64::from(point.cluster.groups);
+        let is_leaderless = measured.groups_led.iter().all(|led| *led == [0, 0]);
+        let is_frequent = per_group * timeout.as_nanos() as f64 >= MIN_TIMED_OUT * measured.window_ns as f64;
         (is_frequent || is_leaderless)
             .then(|| Bottleneck::new(Resource::Elections, &key, lost, &format!("Raise {key}")))
     }

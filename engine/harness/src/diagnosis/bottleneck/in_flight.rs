@@ -72,9 +72,9 @@ impl Evidence<'_> {
         let (took_ns, delay_ns) =
             self.time_in_flight_ns().filter(|_| self.is_window_full() || self.has_all_in_flight())?;
         // Longer turns save no time that goes into applying commands.
-        let outcome = &self.measured.outcome;
-        let applying_ns = outcome.busiest.commands as f64 * self.point.get::<Duration>(&COMMAND).as_nanos() as f64;
-        let lacks_cpu = self.point.is_virtual() && applying_ns >= MIN_BUSY * outcome.window_ns as f64;
+        let measured = self.measured;
+        let applying_ns = measured.busiest.commands as f64 * self.point.get::<Duration>(&COMMAND).as_nanos() as f64;
+        let lacks_cpu = self.point.is_virtual() && applying_ns >= MIN_BUSY * measured.window_ns as f64;
         (took_ns <= MAX_DELAY_GROWTH * delay_ns && !lacks_cpu).then(|| self.in_flight())?
     }
 
@@ -250,9 +250,9 @@ impl Evidence<'_> {
     }
 
     fn has_all_in_flight(&self) -> bool {
-        let outcome = &self.measured.outcome;
+        let measured = self.measured;
         // Under a long backlog, no command of the window is sent at all, so none is late.
-        let in_flight = outcome.recording.tally.in_flight_ns as f64 / outcome.window_ns as f64;
+        let in_flight = measured.recording.tally.in_flight_ns as f64 / measured.window_ns as f64;
         !self.point.load.arrival.is_open()
             || self.result.late > 0
             || in_flight >= MIN_FULL * self.point.load.in_flight_limit as f64
@@ -260,7 +260,7 @@ impl Evidence<'_> {
 
     /// Returns the mean time from sending a command until its response. Commands that were given up have none.
     fn service_ns(&self) -> f64 {
-        let tally = &self.measured.outcome.recording.tally;
+        let tally = &self.measured.recording.tally;
         if self.result.errors == 0 || tally.completed == 0 {
             self.result.service_ns.mean
         } else {

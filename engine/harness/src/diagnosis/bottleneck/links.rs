@@ -37,7 +37,7 @@ impl Evidence<'_> {
     /// Returns the links that commands need, each with its bytes of committed batches or of answers.
     pub(super) fn with_commits(&self, utilisation: Utilisation<'_>) -> impl Iterator<Item = Traffic> {
         let committed = self.committed_bytes_per_s();
-        let led = |id: usize| f64::from(self.measured.outcome.groups_led[id][1]);
+        let led = |id: usize| f64::from(self.measured.groups_led[id][1]);
         let peers = self.between_replicas(utilisation, &|leader| committed * led(leader)).into_iter();
         let of_client = committed / self.point.load.clients as f64;
         let requests = self.of_clients(true).map(move |link| link.at_most(of_client * led(link.to)));
@@ -68,7 +68,7 @@ impl Evidence<'_> {
     /// Returns the narrowest links of relays that quorums need, if each leader has so many bytes a second for each follower.
     fn on_routes(&self, utilisation: Utilisation<'_>, per_follower: &dyn Fn(usize) -> f64) -> Vec<Traffic> {
         let Self { point, measured, .. } = self;
-        let slots_per_s = measured.outcome.busiest.slots as f64 * 1e9 / measured.outcome.window_ns as f64;
+        let slots_per_s = measured.busiest.slots as f64 * 1e9 / measured.window_ns as f64;
         let envelopes = point.envelope_bytes() as f64 * slots_per_s / point.groups_of(NodeId(0)).len() as f64;
         let mut load = vec![vec![0.0; point.replica_nodes()]; point.replica_nodes()];
         for routes in &self.routes {
@@ -136,7 +136,7 @@ impl Evidence<'_> {
         let is_redirected = point.cluster.entry == EntryName::Redirect;
         if is_outbound && is_redirected {
             // The batches of groups that the entry does not lead are sent a second time.
-            let led = f64::from(self.measured.outcome.groups_led[entry][1]) / f64::from(point.cluster.groups);
+            let led = f64::from(self.measured.groups_led[entry][1]) / f64::from(point.cluster.groups);
             (vec![entry], 1.0 / (2.0 - led))
         } else if !is_outbound && (is_redirected || point.reads_apart().is_some()) {
             // Responses then come straight from the leaders.

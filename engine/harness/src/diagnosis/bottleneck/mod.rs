@@ -183,7 +183,8 @@ impl<'a> Evidence<'a> {
     }
 
     fn locks(&self) -> Option<Bottleneck> {
-        let refused = self.result.transactions.as_ref()?.per_user?.refused;
+        let counts = self.measured.recording.transactions.as_ref()?.counts;
+        let refused = counts.refused as f64 / counts.users.max(1) as f64;
         let evidence = format!("{} of the first attempts hit a lock", percent(refused));
         let remedy = "Raise transactions.accounts, or choose a transactions.scheme that holds no locks";
         (refused >= MIN_CONTENDED).then(|| Bottleneck::new(Resource::Locks, "lock contention", evidence, remedy))
@@ -300,14 +301,14 @@ impl<'a> Evidence<'a> {
 
     /// Returns the bytes a second of the batches that one consensus group has committed.
     fn committed_bytes_per_s(&self) -> f64 {
-        let Self { point, measured: Measured { outcome, .. }, .. } = self;
+        let Self { point, measured, .. } = self;
         let commands = 1.0 + point.shares().of(OperationKind::Rmw);
         let reads = if point.reads_apart().is_some() { 0.0 } else { point.read_share() / commands };
         let command_bytes = point.command_bytes() as f64 - reads * point.payloads().mean() as f64;
-        let bytes = outcome.busiest.commands as f64 * command_bytes
-            + outcome.busiest.slots as f64 * (Head::BYTES + Batch::HEADER_BYTES) as f64;
+        let bytes = measured.busiest.commands as f64 * command_bytes
+            + measured.busiest.slots as f64 * (Head::BYTES + Batch::HEADER_BYTES) as f64;
         let groups = (usize::from(point.cluster.groups) * point.copies()).div_ceil(point.voters());
-        bytes * 1e9 / outcome.window_ns as f64 / groups as f64
+        bytes * 1e9 / measured.window_ns as f64 / groups as f64
     }
 }
 

@@ -14,7 +14,7 @@ impl Evidence<'_> {
         let (id, share) = self.needed(|_, node| node.unstored.writing - node.unstored.writes_per_s * sync_ns / 1e9)?;
         let used = |mut evidence: String, remedy: &str| {
             let mut remedy = self.or_fewer_bytes(remedy);
-            if self.measured.outcome.together.snapshots > 0 {
+            if self.measured.together.snapshots > 0 {
                 evidence += ", partly for snapshots";
                 remedy += "; a higher cluster.snapshot_bytes or cluster.snapshot_slots makes snapshots rarer";
             }
@@ -29,9 +29,9 @@ impl Evidence<'_> {
             let id = self.point.server_of(id);
             return Some(used(evidence, &format!("Use a faster disk for replica {id} (disk_bandwidth in [[disks]])")));
         }
-        let outcome = &self.measured.outcome;
-        let bytes = outcome.replicas.counters.file_bytes as f64 / outcome.log_writes.len().max(1) as f64;
-        let [write, sync] = [outcome.log_writes.mean(), sync_ns].map(time_text);
+        let measured = self.measured;
+        let bytes = measured.replicas.counters.file_bytes as f64 / measured.log_writes.len().max(1) as f64;
+        let [write, sync] = [measured.log_writes.mean(), sync_ns].map(time_text);
         let evidence = format!("a log write of {} took {write}, and a small one {sync}", bytes_text(bytes));
         (bytes >= MIN_LARGE_WRITE).then(|| used(evidence, "Set storage.path to a faster disk"))
     }
@@ -43,7 +43,7 @@ impl Evidence<'_> {
 
     /// Names the drivers of a described system, if one has a thread that hardly ever sleeps.
     pub(super) fn drivers(&self) -> Option<Bottleneck> {
-        let share = self.measured.system.as_ref()?.busiest_driver_ns? as f64 / self.measured.outcome.window_ns as f64;
+        let share = self.measured.system.as_ref()?.busiest_driver_ns? as f64 / self.measured.window_ns as f64;
         let evidence = format!("a driver was running or waiting for a core {} of the time", percent(share));
         let remedy = "Raise load.clients, since each client has its own driver, and add cores for them";
         (share >= MIN_BUSY).then(|| Bottleneck::new(Resource::Generator, "the driver", evidence, remedy))
@@ -109,17 +109,17 @@ impl Evidence<'_> {
     }
 
     pub(super) fn cores(&self) -> Option<Bottleneck> {
-        let outcome = &self.measured.outcome;
+        let measured = self.measured;
         let has_one_thread = self.point.cluster.protocol.info().has_one_thread;
-        let is_shared = self.point.nodes() > outcome.cores || !has_one_thread && self.point.started_replicas() > 0;
+        let is_shared = self.point.nodes() > measured.cores || !has_one_thread && self.point.started_replicas() > 0;
         let is_placed = self.point.cluster.placement == Placement::Hosts;
-        let polling_ns = outcome.replicas.counters.polling_cpu_ns + outcome.clients.counters.polling_cpu_ns;
+        let polling_ns = measured.replicas.counters.polling_cpu_ns + measured.clients.counters.polling_cpu_ns;
         let busy = self.cores_busy();
-        let taken = outcome.interference.map_or(0.0, |taken| taken.others_share + taken.stolen_share);
+        let taken = measured.interference.map_or(0.0, |taken| taken.others_share + taken.stolen_share);
         let needed = self.nodes().filter(|(_, node)| node.role != NodeRole::Follower && has_one_thread);
         let runnable = needed.map(|(_, node)| node.unstored.runnable).fold(0.0, f64::max);
         // Threads that poll for long have time to spare, although others wait for their cores meanwhile.
-        let is_scarce = 4 * polling_ns < outcome.process_cpu_ns || outcome.shared_threads(self.point).is_some();
+        let is_scarce = 4 * polling_ns < measured.process_cpu_ns || measured.shared_threads(self.point).is_some();
         let is_disturbed = self.result.is_warned(BUSY_MACHINE);
         let evidence = match () {
             () if self.point.is_virtual() || !is_shared && !is_disturbed => return None,
@@ -143,12 +143,12 @@ impl Evidence<'_> {
             // A thread that spins keeps its core for a whole time slice, however little it has to do.
             () if is_shared
                 && self.point.cluster.wait == Wait::Spin
-                && outcome.shared_threads(self.point).is_none() =>
+                && measured.shared_threads(self.point).is_none() =>
             {
                 format!(
                     "{} nodes spin on {} cores, and wait for each other's time slices",
                     self.point.nodes(),
-                    outcome.cores
+                    measured.cores
                 )
             }
             () => return None,
@@ -171,7 +171,7 @@ impl Evidence<'_> {
 
     /// Names the cores in place of a node's CPU, if the node had to take turns on them with others.
     pub(super) fn or_shared_cores(&self, limit: Bottleneck) -> Bottleneck {
-        let (nodes, cores) = (self.point.nodes(), self.measured.outcome.cores);
+        let (nodes, cores) = (self.point.nodes(), self.measured.cores);
         if !self.point.runs_locally()
             || nodes <= cores
             || !matches!(limit.resource, Resource::Cpu | Resource::Generator)
@@ -184,9 +184,9 @@ impl Evidence<'_> {
 
     /// Returns the share of the cores' time for which nodes worked.
     fn cores_busy(&self) -> f64 {
-        let outcome = &self.measured.outcome;
-        let polling_ns = outcome.replicas.counters.polling_cpu_ns + outcome.clients.counters.polling_cpu_ns;
-        outcome.process_cpu_ns.saturating_sub(polling_ns) as f64 / outcome.window_ns as f64 / outcome.cores as f64
+        let measured = self.measured;
+        let polling_ns = measured.replicas.counters.polling_cpu_ns + measured.clients.counters.polling_cpu_ns;
+        measured.process_cpu_ns.saturating_sub(polling_ns) as f64 / measured.window_ns as f64 / measured.cores as f64
     }
 }
 

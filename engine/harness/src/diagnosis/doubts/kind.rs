@@ -42,8 +42,12 @@ pub struct WarningKind {
     pub(crate) follows_from: fn(&FaultLine) -> bool,
 }
 
-/// Returns the explanation of a warning, if a repetition gets it.
-type Rule = fn(&Repetition<'_>) -> Option<String>;
+/// Returns the explanations of the warnings of one kind that a repetition gets.
+#[derive(Clone, Copy)]
+pub(super) enum Rule {
+    Once(fn(&Repetition<'_>) -> Option<String>),
+    ForEach(fn(&Repetition<'_>) -> Vec<String>),
+}
 
 /// The place where a warning shows.
 #[derive(Clone, Copy)]
@@ -136,8 +140,13 @@ pub(crate) const fn found(code: &'static str, source: Source) -> WarningKind {
 
 impl WarningKind {
     /// Sets the rule, which each repetition of a point with commands is checked against.
-    pub(crate) const fn raised_by(self, rule: Rule) -> Self {
-        Self { rule: Some(rule), ..self }
+    pub(crate) const fn raised_by(self, rule: fn(&Repetition<'_>) -> Option<String>) -> Self {
+        Self { rule: Some(Rule::Once(rule)), ..self }
+    }
+
+    /// Sets a rule that may warn several times, such as once for each fault.
+    pub(crate) const fn raised_for_each(self, rule: fn(&Repetition<'_>) -> Vec<String>) -> Self {
+        Self { rule: Some(Rule::ForEach(rule)), ..self }
     }
 
     /// Sets the effect on a point, and the words beside its figures. Without this, a warning is a note.
@@ -185,6 +194,10 @@ impl WarningKind {
 
     pub(crate) const fn of_overload(self) -> Self {
         Self { is_of_overload: true, ..self }
+    }
+
+    pub(crate) const fn of_generator(self) -> Self {
+        Self { is_of_generator: true, ..self }
     }
 
     pub(crate) const fn noise(self) -> Self {

@@ -1,8 +1,9 @@
 //! Decides whether a figure can be believed. Answers, tables, reports, limits, `tune`, `compare` and `history` all ask [`doubts`].
 
-use serde_json::{Value as Json, json};
+use serde_json::Value as Json;
 
-use crate::diagnosis::warnings::{GENERATOR_LIMITED, UNCHECKED, is_mostly_lag};
+use crate::diagnosis::rules::generator::is_mostly_lag;
+use crate::diagnosis::warnings::{GENERATOR_LIMITED, UNCHECKED};
 use crate::figures::Figure;
 use crate::results::{Percentiles, PointRecord, PointWarning};
 
@@ -17,8 +18,8 @@ pub use faults::P99AcrossFaults;
 pub use kind::{Found, Source, Telling, WarningKind, WarningSeverity, stored_stall};
 pub(crate) use kind::{found, loss_or_violation, stall, warning};
 pub use repetition::Repetition;
-pub(crate) use table::ERRORS;
 pub use table::{ENDLESS, FLAGGED, LOWER_BOUNDS, POLLED, is_cut_short, named, warning_kinds};
+pub(crate) use table::{ERRORS, HAD_ERRORS};
 
 /// A warning that reaches a figure.
 #[derive(Clone)]
@@ -79,11 +80,6 @@ impl Doubt {
 }
 
 impl PointRecord {
-    /// Returns true if other points cannot be judged by this one, because a warning puts its figures in doubt.
-    pub fn is_doubtful(&self) -> bool {
-        !warned(&[json!({"warnings": self.warnings})], None).is_empty()
-    }
-
     /// Returns true if the commands were verified to be linearizable. Older versions did not count them.
     pub fn is_verified(&self) -> bool {
         self.checked && (self.checked_commands > 0 || self.completed_per_s > 0.0) && !self.is_warned(UNCHECKED)

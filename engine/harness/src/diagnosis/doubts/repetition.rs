@@ -12,7 +12,7 @@ pub struct Repetition<'a> {
     pub point: &'a Point,
     pub run: Run,
     pub measured: &'a Measured,
-    /// The results. Rules see only the released warnings in them, so that none depends on the order in which they run.
+    /// The results, without any warning, so that no rule depends on the order in which they run. A rule may call another.
     pub record: PointRecord,
     /// The disk of the replicas' logs, if it is a real one.
     pub disk: Option<&'a Disk>,
@@ -20,4 +20,12 @@ pub struct Repetition<'a> {
     pub is_checked: bool,
     /// A violation that the check has found in a running cluster.
     pub violation: Option<&'a WitnessViolation>,
+}
+
+impl<'a> Repetition<'a> {
+    /// Describes a measurement that is not checked or stored, such as a probe.
+    pub fn of_probe(spec: &'a Spec, point: &'a Point, run: Run, measured: &'a Measured) -> Self {
+        let record = PointRecord::of(spec.name(), point, 0, run.seed, measured);
+        Self { spec, point, run, measured, record, disk: None, is_checked: false, violation: None }
+    }
 }

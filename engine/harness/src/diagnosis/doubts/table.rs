@@ -1,22 +1,21 @@
 //! The table of warnings. A row with a rule stands beside that rule in `rules/`, and families add their own rows. The rows that are
-//! written out here have no rule: they describe a variant of the enum `Warning` in `warnings.rs`, or are found in stored lines.
+//! written out here have no rule: they are found in stored lines.
 
 use quorumbench_node::measure::Effect;
 use serde_json::Value as Json;
 
 use super::faults;
 use super::kind::Source::{self, Commands, Line};
-use super::kind::WarningSeverity::{Disturbing, Doubtful, Failing};
-use super::kind::{Found, WarningKind, found, loss_or_violation, warning};
+use super::kind::WarningSeverity::{Doubtful, Failing};
+use super::kind::{Found, WarningKind, found, loss_or_violation};
 use crate::cluster::EventKind;
 use crate::diagnosis::rules;
-use crate::diagnosis::warnings::{
-    BUSY_MACHINE, GENERATOR_LIMITED, NO_MAJORITY, OVERLOADED, UNANSWERED, commands_beyond, is_mostly_lag,
-};
-use crate::fault_kinds::{FaultEffect, FaultInfo};
-use crate::figures::{Figure, percentile_at, void};
+use crate::diagnosis::rules::generator::is_late;
+use crate::diagnosis::warnings::{GENERATOR_LIMITED, OVERLOADED, commands_beyond};
+use crate::fault_kinds::FaultEffect;
+use crate::figures::{Figure, void};
 use crate::registry;
-use crate::results::{Bottleneck, FaultLine, PointRecord, PointWarning, Resource};
+use crate::results::{Bottleneck, PointRecord, PointWarning, Resource};
 use crate::text::rate_text;
 
 /// Returns all kinds of warning, the gravest first.
@@ -41,8 +40,7 @@ const GIVEN_UP: &str = "given_up";
 
 /// The figures that count commands without a result.
 pub(crate) const ERRORS: &[&str] = &["errors", "availability"];
-const HAD_ERRORS: &str = "had errors or timeouts";
-const DISTURBED: &str = "disturbed";
+pub(crate) const HAD_ERRORS: &str = "had errors or timeouts";
 
 /// Warnings of the service, which come before those that families add.
 #[rustfmt::skip]
@@ -55,8 +53,7 @@ const SERVICE: &[WarningKind] = &[
     found("no_quorum", Commands(faults::no_quorum)),
     found("no_election", Commands(faults::no_election)),
     found("minority", Line(faults::lacks_quorum)).marks(Doubtful, "lost the quorum").unless_shared().untold(),
-    warning(NO_MAJORITY, "faults left too few replicas to decide anything", "use more replicas, or spread them over more zones")
-        .marks(Doubtful, "fell behind without a quorum").unless_shared(),
+    rules::overload::NO_MAJORITY,
     found("lasting_outage", Commands(faults::lasting_outage)),
     found(ENDLESS, Source::Figure).marks(Failing, "down until the run ended").reaches(is_endless).untold(),
     found("outage", Commands(faults::outage)),
@@ -75,9 +72,7 @@ const SERVICE: &[WarningKind] = &[
     rules::overload::EARLY_OVERLOAD,
     found("dead_client", Commands(faults::dead_client)),
     loss_or_violation(ERRORS, Some("/commands"), HAD_ERRORS).of_overload(),
-    warning(UNANSWERED, "commands got no response in time; their latency is counted until the client gave up",
-        "raise load.timeout, or lower the load")
-        .marks(Failing, HAD_ERRORS).unless_shared().measured_by(ERRORS).of_overload(),
+    rules::unanswered::UNANSWERED,
     loss_or_violation(&["shed", "availability"], Some("/commands"), "rejected commands").of_overload(),
     found(GIVEN_UP, Source::Figure).marks(Failing, "includes commands that failed or timed out").reaches(is_given_up).untold(),
     loss_or_violation(&["unsettled"], None, "left transactions unsettled").of_overload(),
@@ -86,8 +81,7 @@ const SERVICE: &[WarningKind] = &[
     found("unfinished", Commands(faults::unfinished)),
     found("behind", Line(faults::not_caught_up)),
     found("deposed", Commands(deposed)).of_overload(),
-    warning("lag_grows", "a replica's lag was still growing when its slowdown ended, or at the end of the run",
-        "lower the load, or raise batch.window").told(""),
+    rules::lag::LAG_GROWS,
     rules::stalls::MACHINE,
     rules::stalls::SNAPSHOT,
     rules::stalls::SNAPSHOT_WRITE,
@@ -106,22 +100,13 @@ const SERVICE: &[WarningKind] = &[
 /// Warnings of the machine and of the measurement.
 #[rustfmt::skip]
 const MEASUREMENT: &[WarningKind] = &[
-    warning(BUSY_MACHINE, "other programs, or the hypervisor, took at least 10 % of the CPU time of the cores in use",
-        "measure on an idle machine")
-        .marks(Disturbing, DISTURBED).unless_shared().noise().told("The machine was disturbed: "),
-    warning("late_rounds", "gossip nodes began their rounds more than half a cycle late", "raise gossip.interval")
-        .marks(Disturbing, DISTURBED).told("The machine was too slow: ").of_generator(),
-    warning("stalled_hosts", "a worker thread of gossip nodes stalled for more than half a cycle",
-        "raise gossip.interval")
-        .marks(Disturbing, DISTURBED).told("The machine was disturbed: "),
-    warning("link_limited", "the packet forwarder of emulated links could not keep up", "lower the load, or set network.mover")
-        .marks(Disturbing, DISTURBED).told("The emulated links were the bottleneck: ").of_overload().of_generator(),
+    rules::machine::BUSY_MACHINE,
+    rules::trials::LATE_ROUNDS,
+    rules::trials::STALLED_HOSTS,
+    rules::links::LINK_LIMITED,
     found("generator", Line(late_generator)).of_overload().noise(),
-    warning(GENERATOR_LIMITED, "in an open loop, most of a percentile is send lag, and only such percentiles are marked; in a closed loop, a \
-        client thread was over 90 % busy, or waited for a core over 10 % of the time although each node had one", "raise load.clients, or add hosts")
-        .marks(Disturbing, "limited by the generator").unless_shared().reaches(is_late).of_overload().noise().of_generator(),
-    warning("late", "commands waited because load.in_flight_limit was reached; their wait is counted", "raise load.in_flight_limit")
-        .marks(Disturbing, "throttled by load.in_flight_limit").unless_shared().of_overload().noise(),
+    rules::generator::GENERATOR_LIMITED,
+    rules::generator::LATE,
     rules::limit_reached::LIMIT_REACHED,
     found(FLAGGED, Source::Figure).marks(Failing, "unfinished trials, or a doubtful baseline").reaches(is_flagged).untold(),
     found(POLLED, Source::Figure).marks(Doubtful, "lowered by polling").unless_shared().reaches(is_polled).untold(),
@@ -131,48 +116,30 @@ const MEASUREMENT: &[WarningKind] = &[
 /// Warnings that change no verdict.
 #[rustfmt::skip]
 const NOTES: &[WarningKind] = &[
-    warning("leader_changed", "another replica became the leader in the measured window",
-        "without a fault, raise cluster.election_timeout")
-        .after(|fault| fault.leader_ns.is_some()),
-    warning("no_leader", "the leader was lost, and there was no new one at the end",
-        "raise run.duration or cluster.election_timeout"),
-    warning("littles_law", "throughput times latency differs from the commands in flight", "raise run.warmup").after(FaultLine::loses_side),
-    warning("no_steady_state", "throughput was never steady for half of the measured window", "raise run.warmup")
-        .after(FaultLine::loses_side),
-    warning("too_few_samples", "fewer than ten commands lie beyond a percentile, which tables mark with ~", "raise run.duration"),
-    warning("dropped_frames", "frames were dropped because a link was full or down", "without a fault, lower the load")
-        .after(cuts_off),
-    warning("disturbed", "connections were lost, or came from outside the cluster",
-        "use ports that no other program uses").after(cuts_off),
+    rules::elections::LEADER_CHANGED,
+    rules::elections::NO_LEADER,
+    rules::samples::LITTLES_LAW,
+    rules::samples::NO_STEADY_STATE,
+    rules::samples::TOO_FEW_SAMPLES,
+    rules::links::DROPPED_FRAMES,
+    rules::links::DISTURBED,
     rules::malformed_frames::MALFORMED_FRAMES,
     rules::window::WINDOW_LIMITED,
     rules::lag::REPLICA_LAGGED,
     rules::proposers::MORE_PROPOSERS,
-    warning("coarse_link", "frames were sent late by over a tenth of an emulated delay",
-        "set cluster.wait to \"spin\", or use longer delays"),
-    warning("shared_cores", "nodes shared cores, so latencies include waiting for one", "use more cores, or --hosts"),
+    rules::links::COARSE_LINK,
+    rules::machine::SHARED_CORES,
     rules::machine::CPU_QUOTA,
-    warning("cores_moved", "the hypervisor moved the virtual cores during the point", "repeat the run, or use dedicated cores"),
+    rules::machine::CORES_MOVED,
     rules::machine::IDLE_CPU,
-    warning("memory_disk", "the logs were in memory", "set storage.path to a disk").told_last(),
-    warning("fast_sync", "a sync was faster than any device, so some layer does not wait for the disk",
-        "check the disk's write cache").told_last(),
-    warning("slow_floor", "a baseline was slower than the point, so there is no ratio to it", "measure on an idle machine"),
+    rules::disk::MEMORY_DISK,
+    rules::disk::FAST_SYNC,
+    rules::baseline::SLOW_FLOOR,
     rules::hosts::CLIENT_BESIDE_REPLICA,
     rules::hosts::SMALL_DATAGRAMS,
     rules::hosts::LOOSE_CLOCKS,
-    warning("debug_build", "the program was built without optimisation", "build it with --release"),
+    rules::machine::DEBUG_BUILD,
 ];
-
-impl WarningKind {
-    const fn of_generator(self) -> Self {
-        Self { is_of_generator: true, ..self }
-    }
-}
-
-fn cuts_off(fault: &FaultLine) -> bool {
-    FaultInfo::named(&fault.kind).is_some_and(FaultInfo::cuts_off)
-}
 
 fn no_result(line: &Json) -> Option<Found> {
     void(line).map(|why| Found { size: None, text: why.to_owned() })
@@ -222,15 +189,6 @@ fn late_generator(line: &Json) -> Option<Found> {
         _ => "the bottleneck",
     };
     Some(Found { size: None, text: format!("the load generator was {state}: {why}") })
-}
-
-fn is_late(line: &Json, figure: Figure) -> bool {
-    let is_lag = |key: &str| {
-        let lag_ns = percentile_at(line, &format!("/send_lag_ns/{key}"));
-        is_mostly_lag(figure.of(line).unwrap_or(0.0) as u64, lag_ns.unwrap_or(0))
-    };
-    let overall = figure.operation().map_or(figure, |(_, overall)| Figure::known(overall));
-    line["axes"]["arrival"] == "closed" || overall.percentile().is_some_and(is_lag)
 }
 
 /// Returns true if a figure of one repetition has one of the [`LOWER_BOUNDS`].

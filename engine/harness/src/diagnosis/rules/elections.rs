@@ -1,8 +1,8 @@
-//! Elections that the config itself causes.
+//! Changes of the leader, and elections that the config itself causes.
 
 use quorumbench_protocols::NodeId;
 
-use crate::cluster::{FaultReport, Outcome};
+use crate::cluster::{Event, FaultReport, Measured};
 use crate::diagnosis::doubts::{Repetition, WarningKind, warning};
 use crate::spec::Point;
 
@@ -14,16 +14,52 @@ pub(crate) const TIMEOUT_TOO_SHORT: WarningKind = warning("timeout_too_short",
 fn timeout_too_short(Repetition { point, measured, .. }: &Repetition<'_>) -> Option<String> {
     let short = point.short_timeout()?;
     let hit_leader = |fault: &FaultReport| fault.node.map(|id| id.0 as usize) == point.first_leader(0);
-    let is_explained = measured.elections == 1 && matches!(&measured.outcome.faults[..], [only] if hit_leader(only));
+    let is_explained = measured.elections == 1 && matches!(&measured.faults[..], [only] if hit_leader(only));
     Some(if is_explained || measured.elections == 0 { short.text_without_elections() } else { short.to_string() })
 }
 
 /// Returns whether a replica ever had to find a leader again, or a group had none at an end of the window.
-pub(crate) fn has_lost_a_leader(point: &Point, outcome: &Outcome) -> bool {
-    let groups_led = |at: usize| outcome.groups_led.iter().map(|led| led[at]).sum::<u32>();
-    let mut replicas = (0..).map(NodeId).zip(&outcome.totals);
-    groups_led(0).min(groups_led(1)) < u32::from(point.cluster.groups)
+pub(crate) fn has_lost_a_leader(point: &Point, measured: &Measured) -> bool {
+    let [start, end] = groups_led(measured);
+    let mut replicas = (0..).map(NodeId).zip(&measured.totals);
+    start.min(end) < u32::from(point.cluster.groups)
         || replicas.any(|(id, stats)| stats.leader_changes > point.groups_of(id).len() as u64)
+}
+
+pub(crate) const LEADER_CHANGED: WarningKind = warning(
+    "leader_changed",
+    "another replica became the leader in the measured window",
+    "without a fault, raise cluster.election_timeout",
+)
+.after(|fault| fault.leader_ns.is_some())
+.raised_by(leader_changed);
+
+pub(crate) const NO_LEADER: WarningKind = warning(
+    "no_leader",
+    "the leader was lost, and there was no new one at the end",
+    "raise run.duration or cluster.election_timeout",
+)
+.raised_by(no_leader);
+
+fn leader_changed(repetition: &Repetition<'_>) -> Option<String> {
+    let Repetition { point, measured, .. } = repetition;
+    if point.cluster.protocol.is_leaderless() || no_leader(repetition).is_some() {
+        return None;
+    }
+    let is_new_leader = |event: &Event| event.at_ns >= 0 && event.is_new_leader(&measured.events);
+    let has_moved = measured.groups_led.iter().any(|[start, end]| end > start);
+    (has_moved || measured.events.iter().any(is_new_leader)).then(|| "the leader changed in the measured window".into())
+}
+
+fn no_leader(Repetition { point, measured, .. }: &Repetition<'_>) -> Option<String> {
+    let [start, end] = groups_led(measured);
+    (!point.cluster.protocol.is_leaderless() && start > 0 && end == 0)
+        .then(|| "the leader was lost, and there was no new one at the end of the window".into())
+}
+
+/// Returns the groups that had a leader when the window opened, and when it closed.
+fn groups_led(measured: &Measured) -> [u32; 2] {
+    [0, 1].map(|at| measured.groups_led.iter().map(|led| led[at]).sum())
 }
 
 #[cfg(test)]

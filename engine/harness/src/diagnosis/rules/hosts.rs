@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use quorumbench_transports::quic::QuicOptions;
 
-use crate::cluster::{EventKind, Outcome};
+use crate::cluster::{EventKind, Measured};
 use crate::diagnosis::doubts::{Repetition, WarningKind, WarningSeverity, warning};
 use crate::remote::{HostsReport, LOOSE_NS};
 use crate::results::{NodeHosts, PointWarning};
@@ -60,7 +60,7 @@ fn shared_hosts(Repetition { point, measured, .. }: &Repetition<'_>) -> Option<S
 /// Warns if a replica served a client on its own host.
 fn local_client(Repetition { point, measured, .. }: &Repetition<'_>) -> Option<String> {
     let hosts = measured.hosts.as_ref()?;
-    let node = beside_clients(point, hosts).find(|&node| has_served(point, &measured.outcome, node))?;
+    let node = beside_clients(point, hosts).find(|&node| has_served(point, measured, node))?;
     let (host, replica) = (&hosts.names[node], point.server_of(node));
     Some(format!("replica {replica} served a client on its own host, {host}, without the network; {}", remedy(point)))
 }
@@ -90,21 +90,21 @@ fn remedy(point: &Point) -> &'static str {
 }
 
 /// Returns whether clients talked to a replica in the window.
-fn has_served(point: &Point, outcome: &Outcome, id: usize) -> bool {
-    let mut elections = outcome.events.iter().filter(|event| event.kind == EventKind::Leader && event.at_ns >= 0);
-    let has_led = outcome.groups_led[id] != [0, 0] || elections.any(|event| event.node.0 as usize == id);
+fn has_served(point: &Point, measured: &Measured, id: usize) -> bool {
+    let mut elections = measured.events.iter().filter(|event| event.kind == EventKind::Leader && event.at_ns >= 0);
+    let has_led = measured.groups_led[id] != [0, 0] || elections.any(|event| event.node.0 as usize == id);
     let has_taken_commands = match point.cluster.protocol {
-        ProtocolName::Echo => outcome.totals[id].commands > 0,
+        ProtocolName::Echo => measured.totals[id].commands > 0,
         // A replica without clients begins a round now and then, to fill a gap.
         protocol if protocol.is_leaderless() => {
-            outcome.totals.iter().all(|other| other.rounds < 10 * outcome.totals[id].rounds)
+            measured.totals.iter().all(|other| other.rounds < 10 * measured.totals[id].rounds)
         }
         _ => has_led,
     };
     // A member of a system does not count its reads.
     let may_have_read =
         point.cluster.protocol.info().has_clients_here && point.reads.followers && point.read_share() > 0.0;
-    has_taken_commands || may_have_read || outcome.totals[id].reads > 0 || point.is_entry(id)
+    has_taken_commands || may_have_read || measured.totals[id].reads > 0 || point.is_entry(id)
 }
 
 /// Warns if datagrams stayed far below an `mtu` that the config has set.
@@ -120,7 +120,7 @@ fn loose_clocks(Repetition { point, measured, is_checked, .. }: &Repetition<'_>)
     let hosts = measured.hosts.as_ref()?;
     let protocol = point.cluster.protocol;
     let checks_clocks = *is_checked && !protocol.merges() && !protocol.info().has_clients_here;
-    let compares_clocks = checks_clocks || !measured.outcome.faults.is_empty() || measured.outcome.staleness.is_some();
+    let compares_clocks = checks_clocks || !measured.faults.is_empty() || measured.staleness.is_some();
     (compares_clocks && hosts.clock_error_ns > LOOSE_NS).then(|| {
         format!(
             "the hosts' clocks are known only to within {}, and so are times of faults, staleness and \

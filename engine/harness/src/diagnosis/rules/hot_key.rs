@@ -3,7 +3,7 @@
 use quorumbench_node::measure::OutcomeCounts;
 use quorumbench_node::settings::{OnConflict, OperationKind};
 
-use crate::cluster::Outcome;
+use crate::cluster::Measured;
 use crate::diagnosis::doubts::{Repetition, WarningKind, warning};
 
 pub(crate) const HOT_KEY: WarningKind = warning(
@@ -19,7 +19,7 @@ pub(crate) const HOT_KEY: WarningKind = warning(
 fn hot_key(Repetition { point, measured, .. }: &Repetition<'_>) -> Option<String> {
     let OutcomeCounts { swaps, conflicts, .. } = measured.operations.as_ref()?.outcomes;
     let is_retried = point.shares().of(OperationKind::Rmw) > 0.0 && point.on_conflict() == OnConflict::Retry;
-    let Outcome { faults, recording, window_ns, .. } = &measured.outcome;
+    let Measured { faults, recording, window_ns, .. } = measured;
     let longest_ns = recording.response.max();
     let outage_ns = faults.iter().filter_map(|fault| fault.gap_ns).max().unwrap_or(0);
     let outlasts_faults = faults.is_empty() || longest_ns > (window_ns / 2).max(4 * outage_ns);

@@ -1,13 +1,13 @@
-//! A replica that lacks many commands at the end of a point, although no fault hit it.
+//! A replica that lacks many commands at the end of a point, with or without a fault.
 
 use quorumbench_protocols::NodeId;
 
-use crate::cluster::{EventKind, Measured};
+use crate::cluster::{EventKind, FaultReport, Measured};
 use crate::diagnosis::doubts::{Repetition, WarningKind, WarningSeverity, warning};
 use crate::sorting::SharedSort;
 use crate::spec::settings::byzantine::ByzantineName;
 use crate::spec::{FaultKind, Point, ProtocolName, Way};
-use crate::text::thousands;
+use crate::text::{bytes_text, thousands};
 
 pub(crate) const REPLICA_BEHIND: WarningKind = warning(
     "replica_behind",
@@ -22,6 +22,26 @@ pub(crate) const REPLICA_BEHIND: WarningKind = warning(
 pub(crate) const REPLICA_LAGGED: WarningKind = warning("replica_lagged",
         "a replica with the same disk and bandwidth as the others was far behind at the end, as random losses or a long distance can cause",
         "lower the load, if every replica must keep up").told("").of_overload().raised_by(replica_lagged);
+
+pub(crate) const LAG_GROWS: WarningKind = warning(
+    "lag_grows",
+    "a replica's lag was still growing when its slowdown ended, or at the end of the run",
+    "lower the load, or raise batch.window",
+)
+.told("")
+.raised_for_each(|repetition| repetition.measured.faults.iter().filter_map(lag_grows).collect());
+
+fn lag_grows(fault: &FaultReport) -> Option<String> {
+    if !fault.lag_grows? {
+        return None;
+    }
+    Some(format!(
+        "replica {} was {} slots behind, and its lag was still growing; by then the others kept {} of log in memory",
+        fault.node?.0,
+        fault.lag_slots?,
+        bytes_text(fault.others_kept_bytes? as f64)
+    ))
+}
 
 /// The commands that a replica has stored, and those that a quorum has.
 struct Lag {
@@ -60,21 +80,22 @@ fn replica_lagged(Repetition { point, measured, .. }: &Repetition<'_>) -> Option
 }
 
 fn lags(point: &Point, measured: &Measured) -> Vec<Lag> {
-    let Measured { outcome, hosts, nodes, .. } = measured;
-    let stored = |id: usize| outcome.totals[id].commands.saturating_sub(nodes.each[id].unsynced_commands);
+    let Measured { hosts, nodes, .. } = measured;
+    let stored = |id: usize| measured.totals[id].commands.saturating_sub(nodes.each[id].unsynced_commands);
     let protocol = point.cluster.protocol;
     let has_one_log = protocol.has_log() && protocol.info().reports_log && point.byzantine() == ByzantineName::None;
     let hits_any = |kind: FaultKind| kind.info().cuts_links() || kind.info().needs_voter();
     if protocol == ProtocolName::Echo
         || hosts.is_none() && !has_one_log
-        || outcome.faults.iter().any(|fault| hits_any(fault.kind))
+        || measured.faults.iter().any(|fault| hits_any(fault.kind))
     {
         return Vec::new();
     }
-    let is_hit = |id| outcome.events.iter().any(|event| event.node.0 as usize == id && event.kind != EventKind::Leader);
-    let per_s = outcome.busiest.commands as f64 * 1e9 / outcome.window_ns as f64;
+    let is_hit =
+        |id| measured.events.iter().any(|event| event.node.0 as usize == id && event.kind != EventKind::Leader);
+    let per_s = measured.busiest.commands as f64 * 1e9 / measured.window_ns as f64;
     let in_transit = per_s * (MAX_BEHIND_S + 4.0 * point.longest_way().as_secs_f64());
-    let in_flight = outcome.recording.tally.in_flight_ns as f64 / outcome.window_ns as f64;
+    let in_flight = measured.recording.tally.in_flight_ns as f64 / measured.window_ns as f64;
     let members = 0..point.replica_nodes() - point.cluster.spares;
     let groups: Vec<_> = members.clone().map(|id| point.groups_of(NodeId(id as u32))).collect();
     let lag = |replica: usize| {
@@ -87,7 +108,7 @@ fn lags(point: &Point, measured: &Measured) -> Vec<Lag> {
         let of_quorum = *counts.get(needed.checked_sub(1)?)? as f64;
         let stored = stored(replica) as f64;
         // A point ends with its last response. The notice that commits the last commands in flight may then still be queued.
-        let unnoticed = (of_quorum - outcome.totals[replica].commands as f64).clamp(0.0, in_flight);
+        let unnoticed = (of_quorum - measured.totals[replica].commands as f64).clamp(0.0, in_flight);
         let waits_for_disk = 2.0 * nodes.each[replica].unsynced_commands as f64 > of_quorum - stored;
         let is_far = of_quorum - stored - unnoticed > in_transit.max(MAX_MISSING_SHARE * of_quorum);
         is_far.then_some(Lag { replica, stored, of_quorum, waits_for_disk })
@@ -109,7 +130,7 @@ impl Lag {
     fn is_by_chance(&self, point: &Point, measured: &Measured) -> bool {
         let has_losses = point.has_links() && point.has_unsteady_links() || self.loses_like_others(point, measured);
         let has_losses = has_losses && !self.waits_for_disk;
-        let is_all_known = point.is_virtual() && measured.outcome.faults.is_empty();
+        let is_all_known = point.is_virtual() && measured.faults.is_empty();
         let mut others = (0..point.replica_nodes()).filter(|&other| other != self.replica);
         (has_losses || is_all_known) && !others.any(|other| is_slower(point, self.replica, other))
     }

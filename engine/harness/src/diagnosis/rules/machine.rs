@@ -1,7 +1,9 @@
-//! CPU time that says more about the machine than about the protocol.
+//! Times that say more about the machine than about the protocol.
 
-use crate::diagnosis::doubts::{Repetition, WarningKind, warning};
+use crate::diagnosis::doubts::{Repetition, WarningKind, WarningSeverity, warning};
 use crate::diagnosis::warnings;
+use crate::host::Interference;
+use crate::spec::Wait;
 use crate::text::three_digits;
 
 pub(crate) const CPU_QUOTA: WarningKind = warning(
@@ -26,4 +28,76 @@ pub(crate) const IDLE_CPU: WarningKind = warning(
 fn idle_cpu(Repetition { point, .. }: &Repetition<'_>) -> Option<String> {
     let is_idle = point.cluster.wait.polls() && point.load.arrival.is_open() && !point.is_virtual();
     is_idle.then(|| "cpu includes the polling of idle nodes, unless cluster.wait is \"block\"".into())
+}
+
+pub(crate) const BUSY_MACHINE: WarningKind = warning(
+    warnings::BUSY_MACHINE,
+    "other programs, or the hypervisor, took at least 10 % of the CPU time of the cores in use",
+    "measure on an idle machine",
+)
+.marks(WarningSeverity::Disturbing, "disturbed")
+.unless_shared()
+.noise()
+.told("The machine was disturbed: ")
+.raised_by(busy_machine);
+
+fn busy_machine(Repetition { measured, .. }: &Repetition<'_>) -> Option<String> {
+    busy_text(measured.interference.filter(|interference| interference.shows_in(measured.window_ns))?)
+}
+
+pub(super) fn busy_text(interference: Interference) -> Option<String> {
+    interference.is_much().then(|| interference.to_string())
+}
+
+pub(crate) const SHARED_CORES: WarningKind =
+    warning("shared_cores", "nodes shared cores, so latencies include waiting for one", "use more cores, or --hosts")
+        .raised_by(shared_cores);
+
+fn shared_cores(Repetition { point, measured, .. }: &Repetition<'_>) -> Option<String> {
+    let has_forwarder = measured.packets.as_ref().is_some_and(|packets| packets.effort.is_some());
+    let threads = point.started_replicas() + point.load.clients + usize::from(has_forwarder);
+    let cores = measured.cores;
+    // A thread that spins uses up its time slice before another has its turn.
+    let spins = point.cluster.wait == Wait::Spin && measured.shared_threads(point).is_none();
+    let advice = if spins { ", a whole time slice each time: try `cluster.wait` \"yield\"" } else { "" };
+    (threads > cores).then(|| format!("{threads} tasks on {cores} cores; latencies include waiting for a core{advice}"))
+}
+
+pub(crate) const CORES_MOVED: WarningKind = warning(
+    "cores_moved",
+    "the hypervisor moved the virtual cores during the point",
+    "repeat the run, or use dedicated cores",
+)
+.raised_by(|repetition| cores_moved(repetition.record.core_round_trip_ns));
+
+fn cores_moved([before, after]: [f64; 2]) -> Option<String> {
+    (before.min(after) > 0.0 && before.max(after) > 1.8 * before.min(after)).then(|| {
+        format!(
+            "a cache line's round trip between cores went from {before:.0} to {after:.0} ns; the hypervisor moved them"
+        )
+    })
+}
+
+pub(crate) const DEBUG_BUILD: WarningKind =
+    warning("debug_build", "the program was built without optimisation", "build it with --release")
+        .raised_by(debug_build);
+
+fn debug_build(Repetition { point, .. }: &Repetition<'_>) -> Option<String> {
+    // Virtual time gives the same results in any build.
+    if point.is_virtual() { None } else { debug_text() }
+}
+
+pub(super) fn debug_text() -> Option<String> {
+    cfg!(debug_assertions).then(|| "built without optimisation; use cargo run --release".into())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn cores_that_moved_are_noticed() {
+        assert_eq!(cores_moved([64.0, 70.0]), None);
+        assert!(cores_moved([64.0, 300.0]).is_some());
+    }
 }

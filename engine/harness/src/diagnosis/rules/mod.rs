@@ -1,16 +1,20 @@
-//! Warnings about points with commands. A file has a warning's row and its rule, and `doubts/table.rs` lists the row. A family keeps
+//! Warnings about points. A file has a warning's row and its rule, and `doubts/table.rs` lists the row. A family keeps
 //! its own warnings in the same form.
 //!
 //! The test of a new rule stands in its file too, if a short simulation can provoke it. The others are in `engine/tests/`.
 
+pub(crate) mod baseline;
 pub(crate) mod capped_setting;
 pub(crate) mod check;
 pub(crate) mod connections;
+pub(crate) mod disk;
 pub(crate) mod elections;
+pub(crate) mod generator;
 pub(crate) mod hosts;
 pub(crate) mod hot_key;
 pub(crate) mod lag;
 pub(crate) mod limit_reached;
+pub(crate) mod links;
 pub(crate) mod machine;
 pub(crate) mod malformed_frames;
 pub(crate) mod overload;
@@ -18,6 +22,9 @@ pub(crate) mod partial;
 pub(crate) mod preload;
 pub(crate) mod proposers;
 pub(crate) mod resend;
+pub(crate) mod samples;
 pub(crate) mod snapshot_storm;
 pub(crate) mod stalls;
+pub(crate) mod trials;
+pub(crate) mod unanswered;
 pub(crate) mod window;

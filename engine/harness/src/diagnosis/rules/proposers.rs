@@ -23,15 +23,14 @@ pub(crate) const MORE_PROPOSERS: WarningKind = warning(
 /// Warns if proposers overtook each other without end (*Paxos Made Simple*, section 2.4). Without a majority, each begins a round
 /// only once an election timeout.
 fn livelock(Repetition { point, measured, .. }: &Repetition<'_>) -> Option<String> {
-    let outcome = &measured.outcome;
-    let (rounds, slots) = (outcome.together.rounds, outcome.busiest.slots);
-    let timeouts = outcome.window_ns / point.cluster.election_timeout.as_nanos() as u64 + 1;
+    let (rounds, slots) = (measured.together.rounds, measured.busiest.slots);
+    let timeouts = measured.window_ns / point.cluster.election_timeout.as_nanos() as u64 + 1;
     let explained = timeouts * point.servers() as u64 * u64::from(point.cluster.groups);
     (rounds > explained + MAX_ROUNDS_PER_SLOT * slots).then(|| {
         format!(
             "{} rounds of phase 1, one every {}, decided {} slots, with a cluster.backoff of {}; raise it",
             thousands(rounds as f64),
-            time_text(outcome.window_ns as f64 / rounds as f64),
+            time_text(measured.window_ns as f64 / rounds as f64),
             thousands(slots as f64),
             duration_text(point.cluster.backoff)
         )
@@ -44,8 +43,7 @@ fn more_proposers(repetition: &Repetition<'_>) -> Option<String> {
         return None;
     }
     let Repetition { point, measured, record, .. } = repetition;
-    let outcome = &measured.outcome;
-    let proposers = outcome.totals.iter().filter(|stats| stats.rounds > 0).count();
+    let proposers = measured.totals.iter().filter(|stats| stats.rounds > 0).count();
     let meant = point.homes() * usize::from(point.cluster.groups);
     (proposers > meant && record.resent > 0 && record.cost.rounds_per_slot? > 1.2).then(|| {
         format!(

@@ -1,6 +1,6 @@
 //! A window that is too small for the distances between replicas.
 
-use crate::cluster::{EventKind, Outcome};
+use crate::cluster::{EventKind, Measured};
 use crate::diagnosis::doubts::{Repetition, WarningKind, warning};
 use crate::spec::Point;
 use crate::text::thousands;
@@ -17,13 +17,13 @@ fn window_limited(Repetition { point, measured, .. }: &Repetition<'_>) -> Option
     if !point.has_links() || !protocol.has_leader() || protocol.is_floor() || !protocol.info().uses_transports {
         return None;
     }
-    slow_recovery(point, &measured.outcome).or_else(|| far_follower(point, &measured.outcome))
+    slow_recovery(point, measured).or_else(|| far_follower(point, measured))
 }
 
 /// Warns if a leader that a fault brought about cannot commit twice the load with its window, and so is long at the backlog.
-fn slow_recovery(point: &Point, outcome: &Outcome) -> Option<String> {
-    let offered = outcome.offered_per_s(point).filter(|_| !outcome.faults.is_empty())?;
-    let elected = outcome.events.iter().filter(|event| event.kind == EventKind::Leader && event.at_ns >= 0);
+fn slow_recovery(point: &Point, measured: &Measured) -> Option<String> {
+    let offered = measured.offered_per_s(point).filter(|_| !measured.faults.is_empty())?;
+    let elected = measured.events.iter().filter(|event| event.kind == EventKind::Leader && event.at_ns >= 0);
     let (round_trip, leader) =
         elected.map(|event| (point.quorum_round_trip(event.node.0 as usize, 1), event.node.0)).max()?;
     let commands = point.batch.window * point.batch.commands * usize::from(point.cluster.groups);
@@ -38,12 +38,12 @@ fn slow_recovery(point: &Point, outcome: &Outcome) -> Option<String> {
 }
 
 /// Warns if a replica is so far from the first leader that it gets fewer slots than are committed.
-fn far_follower(point: &Point, outcome: &Outcome) -> Option<String> {
+fn far_follower(point: &Point, measured: &Measured) -> Option<String> {
     let leader = point.first_leader(0).filter(|_| !point.is_sharded())?;
     let followers = (0..point.servers()).filter(|&id| id != leader);
     let (round_trip, follower) = followers.map(|id| (point.round_trip(leader, id, 1), id)).max()?;
     let most = (FOLLOWER_WINDOWS * point.batch.window).min(FOLLOWER_SLOTS) as f64 / round_trip.as_secs_f64();
-    let committed = outcome.busiest.slots as f64 * 1e9 / outcome.window_ns as f64 / f64::from(point.cluster.groups);
+    let committed = measured.busiest.slots as f64 * 1e9 / measured.window_ns as f64 / f64::from(point.cluster.groups);
     (most < committed).then(|| {
         format!(
             "replica {follower} gets at most {} of {} slots per second, and falls behind; raise \

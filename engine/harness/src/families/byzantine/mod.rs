@@ -22,7 +22,7 @@ use crate::text::share_text;
 
 pub(super) static FAMILY: Family = Family {
     conflict,
-    part: Some(LinePart { key: "agreement", of: findings, schema: SchemaGenerator::subschema_for::<Agreement> }),
+    parts: &[LinePart { key: "agreement", of: findings, schema: SchemaGenerator::subschema_for::<Agreement> }],
     tables: &[Table {
         section: "agreement",
         title: "Agreement of the honest replicas",

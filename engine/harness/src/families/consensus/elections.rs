@@ -34,7 +34,7 @@ fn findings(point: &Point, measured: &Measured) -> Option<Findings> {
     if !point.cluster.protocol.elects() {
         return None;
     }
-    let events = measured.outcome.events.iter();
+    let events = measured.events.iter();
     let won = events.filter(|event| event.at_ns >= 0 && event.kind == EventKind::Leader).count();
     // Events are those of the first group, but outlast a replica's crash.
     let won = won.max(measured.elections as usize);
@@ -46,7 +46,7 @@ fn concentrated_leaders(Repetition { point, measured, .. }: &Repetition<'_>) -> 
     if !point.cluster.protocol.elects() {
         return None;
     }
-    let groups_led = &measured.outcome.groups_led;
+    let groups_led = &measured.groups_led;
     let before = groups_led.iter().map(|led| led[0]).max().filter(|&most| most > 0)?;
     let concentrated = groups_led.iter().zip(&measured.nodes.each).enumerate().filter(|(_, (led, _))| led[1] > before);
     let used = concentrated.map(|(id, (led, node))| {

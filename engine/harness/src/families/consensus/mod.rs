@@ -16,7 +16,7 @@ use crate::registry::{Family, ProtocolInfo};
 
 pub(super) static FAMILY: Family = Family {
     protocols: &[&RAFT, &MULTIPAXOS, &ZAB, &PAXOS, &ECHO, &STAR],
-    part: Some(routing::PART),
+    parts: &[routing::PART],
     warning_kinds: routing::WARNING_KINDS,
     subject: "latency, throughput",
     configs: configs! {
@@ -29,7 +29,7 @@ pub(super) static FAMILY: Family = Family {
 
 /// Further configs, which are listed under subjects of their own.
 pub(super) static FAULTS: Family = Family {
-    part: Some(elections::PART),
+    parts: &[elections::PART],
     warning_kinds: elections::WARNING_KINDS,
     subject: "failover, partitions",
     configs: configs! {

@@ -5,7 +5,7 @@ use serde::Serialize;
 use serde_json::json;
 
 use crate::cluster::reports::peer_traffic::PeerTraffic;
-use crate::cluster::{FaultReport, Measured, Outcome, has_election};
+use crate::cluster::{FaultReport, Measured, has_election};
 use crate::diagnosis::doubts::{Repetition, WarningKind, WarningSeverity, warning};
 use crate::registry::{Findings, LinePart};
 use crate::spec::Point;
@@ -61,7 +61,7 @@ fn findings(point: &Point, measured: &Measured) -> Option<Findings> {
         return None;
     }
     let traffic = measured.peer_traffic;
-    let commands = measured.outcome.recording.tally.completed;
+    let commands = measured.recording.tally.completed;
     let routing = Routing {
         cross_region_bytes_per_command: (has_regions && commands > 0)
             .then(|| traffic.cross_region_bytes as f64 / commands as f64),
@@ -98,8 +98,8 @@ fn partly_relayed(Repetition { point, measured, .. }: &Repetition<'_>) -> Option
     let planned_share = expected_share(point, measured)?;
     let PeerTraffic { relayed_frames, payload_bytes, relayed_bytes, .. } = measured.peer_traffic;
     let share = relayed_bytes as f64 / payload_bytes as f64;
-    let is_low = share < MIN_ON_ROUTE * healthy_share(point, &measured.outcome) * planned_share;
-    (relayed_frames > 0 && measured.outcome.busiest.slots >= MIN_SLOTS && is_low).then(|| {
+    let is_low = share < MIN_ON_ROUTE * healthy_share(point, measured) * planned_share;
+    (relayed_frames > 0 && measured.busiest.slots >= MIN_SLOTS && is_low).then(|| {
         format!(
             "relays sent {:.0} % of the copies of entries, and not the {:.0} % of cluster.relays \"{topology}\", because a follower \
              that is far behind gets its entries directly; lower the load, or raise batch.window",
@@ -110,7 +110,7 @@ fn partly_relayed(Repetition { point, measured, .. }: &Repetition<'_>) -> Option
 }
 
 fn is_rerouted(measured: &Measured) -> bool {
-    measured.peer_traffic.reroutes > 0 && measured.outcome.faults.is_empty()
+    measured.peer_traffic.reroutes > 0 && measured.faults.is_empty()
 }
 
 /// Returns the share of the copies of entries that relays should have sent; `None` if the routes need no relay, or if a reroute or
@@ -118,8 +118,8 @@ fn is_rerouted(measured: &Measured) -> bool {
 fn expected_share(point: &Point, measured: &Measured) -> Option<f64> {
     let planned_shares = planned_relayed_shares(point)?;
     let needs_relays = planned_shares.iter().any(|&share| share > 0.0);
-    let is_explained = is_rerouted(measured) || healthy_share(point, &measured.outcome) < MIN_HEALTHY_SHARE;
-    if !needs_relays || is_explained || measured.outcome.busiest.slots == 0 {
+    let is_explained = is_rerouted(measured) || healthy_share(point, measured) < MIN_HEALTHY_SHARE;
+    if !needs_relays || is_explained || measured.busiest.slots == 0 {
         return None;
     }
     // The lowest share is the safe one, because all of the load may go to that group.
@@ -139,8 +139,8 @@ fn planned_relayed_shares(point: &Point) -> Option<Vec<f64>> {
 
 /// Returns the share of the window in which no fault explains direct copies. That is zero if the routes have changed for good: a new
 /// leader has others, and so has a cluster whose replica did not come back.
-fn healthy_share(point: &Point, outcome: &Outcome) -> f64 {
-    let Outcome { faults, events, window_ns, .. } = outcome;
+fn healthy_share(point: &Point, measured: &Measured) -> f64 {
+    let Measured { faults, events, window_ns, .. } = measured;
     // The ends of a broken link stay bypassed for two election timeouts. That wait doubles while the fault lasts, so the last one
     // may be as long as the fault. A third timeout covers the time to detect the link.
     let wait_ns = 3 * point.cluster.election_timeout.as_nanos() as u64;

@@ -20,7 +20,7 @@ pub(super) static FAMILY: Family = Family {
     configs: configs!("editing"),
     coordination: typing::of_point,
     checked: results::checked,
-    part: Some(results::PART),
+    parts: &[results::PART],
     tables: results::TABLES,
     title: "Editing",
     warning_kinds: results::WARNING_KINDS,

@@ -1,9 +1,9 @@
 //! Figures of epidemics.
 
+use super::results::EPIDEMIC_SCHEMA;
 use crate::figures::Scale::{Bytes, Number, Share, Time};
 use crate::figures::{Curve, Figure, Growth, Needs, ON_REQUEST, ResultKind, Table, TradeOff, less, more};
 use crate::registry::Requirement;
-use crate::results::EPIDEMIC_SCHEMA;
 use crate::spec::Point;
 
 pub(super) const EPIDEMICS: ResultKind = ResultKind {

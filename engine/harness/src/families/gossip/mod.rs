@@ -9,7 +9,7 @@ pub(crate) mod hosts;
 mod keys;
 mod notes;
 pub mod population;
-pub(crate) mod results;
+pub mod results;
 mod run;
 pub(crate) mod settings;
 mod simulation;
@@ -25,7 +25,7 @@ pub(super) static FAMILY: Family = Family {
     protocols: &[&GOSSIP],
     results: &[&figures::EPIDEMICS],
     trade_off: Some(figures::TRADE_OFF),
-    part: Some(stream::PART),
+    parts: &[stream::PART],
     tables: figures::STREAM_TABLES,
     title: "Stream of gossip",
     run_notes: notes::notes,

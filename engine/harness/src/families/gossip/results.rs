@@ -4,15 +4,16 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value as Json};
 
-use crate::results::{Real, Spread, axis_text, number_or_nan};
+use crate::results::{NodeHosts, PointWarning, Real, Spread, axis_text, number_or_nan, or_default};
 
 /// The version of a line of `points.jsonl` about gossip.
 pub const EPIDEMIC_SCHEMA: &str = "quorumbench.epidemic/1";
 
 /// A line of `points.jsonl` for a point that gossips: one run of all its trials. It has no commands, and so none of
 /// the fields about them.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
-pub struct EpidemicResult {
+#[derive(Debug, Serialize, Deserialize, JsonSchema)]
+#[schemars(rename = "EpidemicResult")]
+pub struct EpidemicLine {
     /// Version of this format: [`EPIDEMIC_SCHEMA`].
     pub schema: String,
     /// The experiment's name.
@@ -33,30 +34,27 @@ pub struct EpidemicResult {
     pub real: Option<Real>,
     /// Reasons to doubt the figures, a sentence each.
     #[serde(default)]
-    pub warnings: Vec<String>,
+    pub warnings: Vec<PointWarning>,
+    /// Absent in lines of older versions.
+    #[serde(default, deserialize_with = "or_default")]
+    pub(super) reach: Option<Reach>,
+    /// Absent in lines of older versions.
+    #[serde(default, deserialize_with = "or_default")]
+    pub(super) timed: Option<Timed>,
+    /// The machines of `--hosts`; absent on one machine.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) hosts: Option<NodeHosts>,
 }
 
-impl EpidemicResult {
+impl EpidemicLine {
     /// A coordinate as text, as the config would have it; empty where the axis does not apply.
     pub fn axis(&self, name: &str) -> String {
         axis_text(&self.axes, name)
     }
 }
 
-/// A stored line of gossip.
-#[derive(Serialize, JsonSchema)]
-#[schemars(rename = "EpidemicResult")]
-pub struct EpidemicLine {
-    #[serde(flatten)]
-    pub(super) result: EpidemicResult,
-    /// Absent in lines of older versions.
-    pub(super) reach: Option<Reach>,
-    /// Absent in lines of older versions.
-    pub(super) timed: Option<Timed>,
-}
-
 /// Times and bandwidth over all trials. Times count from the start of the first round.
-#[derive(Clone, Debug, Serialize, JsonSchema)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[schemars(rename = "EpidemicTimes")]
 pub(crate) struct Timed {
     /// The last arrival of any update; null if there was none.
@@ -84,7 +82,7 @@ pub(crate) struct Timed {
 }
 
 /// The time until a share of the nodes had an update.
-#[derive(Clone, Debug, Serialize, JsonSchema)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub(super) struct TimeToShare {
     /// The time in the trials that reached the share; null if fewer than half did.
     pub(super) ns: Option<Spread>,
@@ -95,7 +93,7 @@ pub(super) struct TimeToShare {
 }
 
 /// The trials that reached all nodes, or none.
-#[derive(Clone, Copy, Debug, Serialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, Serialize, Deserialize, JsonSchema)]
 pub(crate) struct Reach {
     /// The share of the started trials that reached every node which was up at the end.
     pub(super) complete: f64,

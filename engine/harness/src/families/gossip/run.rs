@@ -2,15 +2,16 @@
 
 use std::time::Duration;
 
+use serde::Deserialize;
 use serde_json::Value as Json;
 
 use super::keys::{INTERVAL, UPDATE_RATE};
 use super::population::{Summary, TrialProgress};
-use super::results::EpidemicLine;
+use super::results::{EPIDEMIC_SCHEMA, EpidemicLine};
 use super::simulation::simulate;
 use super::{duration, hosts, warnings};
 use crate::cluster::DriveError;
-use crate::results::{EPIDEMIC_SCHEMA, EpidemicResult, PointWarning, TrialsLine};
+use crate::results::PointWarning;
 use crate::runner::Runner;
 use crate::runner::finished::{Finished, RunError};
 use crate::runner::job::{Job, PointRun};
@@ -21,15 +22,11 @@ pub(super) struct Epidemics;
 
 impl Runner for Epidemics {
     fn run(&self, mut job: Job<'_>) -> Result<(), RunError> {
-        let line = job.with_enough_trials(measure)?;
-        job.dir.append_line(&line)?;
-        job.observer.spread(&line.result.result);
-        job.finished.epidemics.push(line.result.result);
-        Ok(())
+        job.run_trials(measure)
     }
 
-    fn restore(&self, _: &Point, line: Json, finished: &mut Finished, _: &mut References) -> serde_json::Result<()> {
-        serde_json::from_value(line).map(|result| finished.epidemics.push(result))
+    fn restore(&self, _: &Point, line: &Json, _: &mut Finished, _: &mut References) -> serde_json::Result<()> {
+        EpidemicLine::deserialize(line).map(drop)
     }
 
     fn pilot(&self, point: &Point) -> Option<Duration> {
@@ -37,7 +34,7 @@ impl Runner for Epidemics {
     }
 }
 
-fn measure(job: &mut Job<'_>, point: &Point) -> Result<TrialsLine<EpidemicLine>, DriveError> {
+fn measure(job: &mut Job<'_>, point: &Point) -> Result<EpidemicLine, DriveError> {
     let Job { point_run: PointRun { seed, repetition, .. }, interrupted, ref mut observer, .. } = *job;
     let mut is_told = false;
     let progress = &mut |so_far: TrialProgress| {
@@ -61,18 +58,20 @@ fn measure(job: &mut Job<'_>, point: &Point) -> Result<TrialsLine<EpidemicLine>,
     let split = epidemic.split.filter(|&split| split > 0).map(|split| split_view(split, epidemic.trials));
     let clocks = hosts.as_ref().and_then(|hosts| hosts.warning(point.gossip.interval, &INTERVAL));
     let warnings: Vec<_> = split.into_iter().chain(warnings).chain(clocks).collect();
-    let result = EpidemicResult {
+    Ok(EpidemicLine {
         schema: EPIDEMIC_SCHEMA.into(),
         name: job.experiment.spec.name().into(),
         repetition,
         world: world.into(),
         seed,
         axes: point.axes(),
-        warnings: PointWarning::to_stored(&warnings),
+        warnings,
         epidemic,
         real,
-    };
-    Ok(TrialsLine { result: EpidemicLine { result, reach: Some(reach), timed: Some(timed) }, hosts })
+        reach: Some(reach),
+        timed: Some(timed),
+        hosts,
+    })
 }
 
 fn split_view(split: usize, trials: usize) -> PointWarning {

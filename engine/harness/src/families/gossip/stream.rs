@@ -9,7 +9,7 @@ use std::time::{Duration, SystemTime};
 
 use quorumbench_node::measure::{Recording, Tally, histogram};
 use schemars::{JsonSchema, SchemaGenerator};
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value as Json, json};
 
 use super::broadcast::Broadcast;
@@ -17,11 +17,11 @@ use super::hosts::{self, StreamCounts};
 use super::keys::INTERVAL;
 use super::{duration, warnings};
 use crate::cluster::DriveError;
-use crate::diagnosis::warnings::Warning;
+use crate::diagnosis::rules::overload::{OVERLOADED, overload_text};
 use crate::registry::LinePart;
 use crate::results::{
-    Bottleneck, CommandCost, FamilyParts, Histograms, NodeHosts, POINT_SCHEMA, Percentiles, PointLine, PointRecord,
-    Real, Resource, encode_histogram,
+    Bottleneck, CommandCost, Histograms, NodeHosts, POINT_SCHEMA, Percentiles, PointRecord, Real, Resource,
+    encode_histogram,
 };
 use crate::runner::finished::{Finished, RunError};
 use crate::runner::job::Job;
@@ -74,15 +74,12 @@ impl Runner for Streams {
         } else if bottleneck.resource != Resource::Unknown {
             result.saturated = Some(bottleneck);
         }
-        let mut line = PointLine { record: &result, parts: FamilyParts::default() };
-        line.parts.add(PART.key, json!(own));
-        job.dir.append_point(job.finished.count(), &line, job.label, &recording, SystemTime::now())?;
-        job.add_finished(&result);
-        Ok(())
+        result.parts.add(PART.key, json!(own));
+        job.store(&result, &recording, SystemTime::now())
     }
 
-    fn restore(&self, _: &Point, line: Json, finished: &mut Finished, _: &mut References) -> serde_json::Result<()> {
-        serde_json::from_value(line).map(|result| finished.points.push(result))
+    fn restore(&self, _: &Point, line: &Json, _: &mut Finished, _: &mut References) -> serde_json::Result<()> {
+        PointRecord::deserialize(line).map(drop)
     }
 
     fn pilot(&self, point: &Point) -> Option<Duration> {
@@ -164,7 +161,7 @@ fn measure(
         point.is_virtual() && fullest.as_ref().is_some_and(|(share, _)| *share < MAX_SAFE_LOAD * of_offered.min(1.0));
     let lacks_updates = misses_more_than_by_chance(&broadcast, &result, completed) && result.has_growing_queue();
     if result.commands > 0 && !has_room && (result.is_behind() || lacks_updates) {
-        result.warnings.push((&Warning::Overloaded { share: completed.min(of_offered) }).into());
+        result.warnings.push(OVERLOADED.warn(overload_text(completed.min(of_offered))));
     }
     let bottleneck = match fullest {
         Some((share, bottleneck)) if share >= BUSY => bottleneck,

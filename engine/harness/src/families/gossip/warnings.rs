@@ -3,10 +3,10 @@
 use serde_json::Value as Json;
 
 use super::broadcast::Broadcast;
-use super::keys::UPDATE_RATE;
+use super::keys::{INTERVAL, UPDATE_RATE};
 use super::results::Timed;
 use crate::diagnosis::doubts::{Found, Source, WarningKind, WarningSeverity, found, loss_or_violation, warning};
-use crate::diagnosis::warnings::{Warning, of_epidemic};
+use crate::diagnosis::rules::trials::{missed_cycles, of_trials};
 use crate::figures::Figure;
 use crate::results::{self, PointWarning, Real};
 use crate::spec::Point;
@@ -65,14 +65,14 @@ const REACH: &[&str] = &[
 
 /// Returns the warnings about a point on a real transport.
 pub(super) fn warnings(point: &Point, real: Option<&Real>) -> Vec<PointWarning> {
+    let Some(real) = real else { return Vec::new() };
     let is_eager = Broadcast::of(point).is_some_and(|broadcast| broadcast.eager.is_some());
-    let mut warnings = of_epidemic(real);
-    if is_eager || point.is_stream() {
-        // These workers are late by their own load, which is what their times measure.
-        warnings.retain(|warning| !matches!(warning, Warning::StalledHosts { .. } | Warning::LateRounds { .. }));
+    let mut warnings = of_trials(real);
+    // The workers of eager push and of a stream are late by their own load, which is what their times measure.
+    if !is_eager && !point.is_stream() {
+        warnings.extend(missed_cycles(real, &INTERVAL));
     }
-    let mut warnings: Vec<_> = warnings.iter().map(PointWarning::from).collect();
-    if is_eager && real.is_some_and(|real| real.link.is_none() && real.travelled < MIN_TRAVELLED) {
+    if is_eager && real.link.is_none() && real.travelled < MIN_TRAVELLED {
         warnings.push(LOCAL_HOPS.warn(
             "messages within a worker overtake those on the transport, so times are too short; raise cluster.workers, \
              or set network.emulation and a delay",

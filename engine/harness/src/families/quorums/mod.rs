@@ -20,7 +20,7 @@ pub(super) static FAMILY: Family = Family {
     subject: "quorums",
     configs: configs!("quorums"),
     coordination: coordinator::of_point,
-    part: Some(results::PART),
+    parts: &[results::PART],
     tables: figures::TABLES,
     title: "Quorums",
     warning_kinds: results::WARNING_KINDS,

@@ -83,7 +83,7 @@ fn findings(point: &Point, measured: &Measured, check: bool) -> Result<Option<Fi
     let samples = Samples::of(&measured.notes, measured.hosts.as_ref().map_or(0, |hosts| hosts.clock_error_ns));
     let reads = samples.reads();
     let verdict = (check && reads.all > 0).then(|| samples.check());
-    let mut warnings = Vec::from_iter(samples.shortfall(measured.outcome.window_ns));
+    let mut warnings = Vec::from_iter(samples.shortfall(measured.window_ns));
     let linearizable = match verdict {
         None => None,
         Some(Verdict::Linearizable) => Some(true),

@@ -1,9 +1,9 @@
 //! Figures of replicas that reconcile.
 
+use super::results::CONVERGENCE_SCHEMA;
 use crate::figures::Scale::{Bytes, Number, Share};
 use crate::figures::{Figure, Needs, ResultKind, Table, less, more};
 use crate::registry::Requirement;
-use crate::results::CONVERGENCE_SCHEMA;
 
 pub(super) const CONVERGENCES: ResultKind = ResultKind {
     key: "convergence",

@@ -4,7 +4,7 @@ mod conflicts;
 pub mod crdt;
 mod figures;
 mod keys;
-pub(crate) mod results;
+pub mod results;
 mod run;
 pub(crate) mod settings;
 mod warnings;

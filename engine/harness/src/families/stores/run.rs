@@ -1,11 +1,12 @@
 //! CRDTs and databases: trials in which replicas reconcile. Simulated trials use all cores.
 
+use serde::Deserialize;
 use serde_json::Value as Json;
 
 use super::crdt::converge;
+use super::results::{CONVERGENCE_SCHEMA, ConvergenceResult};
 use crate::cluster::DriveError;
 use crate::host::cores;
-use crate::results::{CONVERGENCE_SCHEMA, ConvergenceResult};
 use crate::runner::Runner;
 use crate::runner::finished::{Finished, RunError};
 use crate::runner::job::{Job, PointRun};
@@ -16,15 +17,11 @@ pub(super) struct Reconciliation;
 
 impl Runner for Reconciliation {
     fn run(&self, mut job: Job<'_>) -> Result<(), RunError> {
-        let result = job.with_enough_trials(measure)?;
-        job.dir.append_convergence(&result)?;
-        job.observer.converged(&result);
-        job.finished.convergences.push(result);
-        Ok(())
+        job.run_trials(measure)
     }
 
-    fn restore(&self, _: &Point, line: Json, finished: &mut Finished, _: &mut References) -> serde_json::Result<()> {
-        serde_json::from_value(line).map(|result| finished.convergences.push(result))
+    fn restore(&self, _: &Point, line: &Json, _: &mut Finished, _: &mut References) -> serde_json::Result<()> {
+        ConvergenceResult::deserialize(line).map(drop)
     }
 }
 

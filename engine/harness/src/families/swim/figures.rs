@@ -1,10 +1,10 @@
 //! Figures of failure detection.
 
 use super::keys::{NEWCOMERS, SPLIT_NODES};
+use super::results::DETECTION_SCHEMA;
 use crate::figures::Scale::{Bytes, Number, Share, Time};
 use crate::figures::{Curve, Figure, Needs, ResultKind, Table, less, more};
 use crate::registry::Requirement;
-use crate::results::DETECTION_SCHEMA;
 use crate::spec::ProtocolName;
 
 pub(super) const DETECTIONS: ResultKind = ResultKind {
@@ -93,15 +93,15 @@ const HAS_NEWCOMERS: Requirement =
 const DETECTION: &[Figure] = &[
     less("first-detection", "/detection/first_detection/mean", Number,
         "protocol periods until a crash was first detected")
-        .rank(1).compared().theory("/detection/first_detection_theory").doubted_if(UNDETECTED),
+        .rank(1).compared().theory("/detection/first_detection_theory").in_periods().doubted_if(UNDETECTED),
     less("declared-dead", "/detection/declared_dead/mean", Number,
         "protocol periods until a crashed node was declared dead")
-        .rank(6).doubted_if(UNDECLARED),
+        .rank(6).in_periods().doubted_if(UNDECLARED),
     less("all-know", "/detection/all_know/mean", Number, "protocol periods until all members knew of a crash")
-        .rank(0).compared().doubted_if(UNFINISHED),
+        .in_periods().rank(0).compared().doubted_if(UNFINISHED),
     less("all-know-p99", "/detection/all_know/p99", Number,
         "p99 of the protocol periods until all members knew of a crash")
-        .doubted_if(UNFINISHED),
+        .in_periods().doubted_if(UNFINISHED),
     less("all-know-time", "/timed/all_know_ns/mean", Time, "time until all members knew of a crash")
         .or_larger("/detection/all_know_ns").rank(5).doubted_if(UNFINISHED),
     less("false-alarms", "/detection/false_alarms/mean", Share, "share of probes of a live node that failed")
@@ -151,10 +151,3 @@ const JOINING: &[Figure] = &[
 const UNDETECTED: &str = "/timed/undetected";
 const UNDECLARED: &str = "/timed/undeclared";
 const UNFINISHED: &str = "/detection/unfinished";
-
-impl Figure {
-    /// Returns true for a time that is counted in SWIM's protocol periods.
-    pub fn is_in_periods(self) -> bool {
-        ["first-detection", "declared-dead", "all-know", "all-know-p99"].contains(&self.name)
-    }
-}

@@ -7,7 +7,7 @@ mod keys;
 mod member;
 mod nodes;
 pub(super) mod observed;
-pub(crate) mod results;
+pub mod results;
 mod run;
 pub(super) mod scenario;
 pub(crate) mod settings;

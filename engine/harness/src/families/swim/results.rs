@@ -4,14 +4,15 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value as Json};
 
-use crate::results::{Real, Spread};
+use crate::results::{NodeHosts, PointWarning, Real, Spread, or_default};
 
 /// The version of a line of `points.jsonl` about failure detection.
 pub const DETECTION_SCHEMA: &str = "quorumbench.detection/1";
 
 /// A line of `points.jsonl` for a point that detects failures: one run of all its trials.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
-pub struct DetectionResult {
+#[derive(Debug, Serialize, Deserialize, JsonSchema)]
+#[schemars(rename = "DetectionResult")]
+pub struct DetectionLine {
     /// Version of this format: [`DETECTION_SCHEMA`].
     pub schema: String,
     /// The experiment's name.
@@ -31,28 +32,23 @@ pub struct DetectionResult {
     pub real: Option<Real>,
     /// Reasons to doubt the figures, a sentence each.
     #[serde(default)]
-    pub warnings: Vec<String>,
-}
-
-/// A result, with the figures that its stored line has besides.
-#[derive(Serialize, JsonSchema)]
-#[schemars(rename = "DetectionResult")]
-pub struct DetectionLine {
-    #[serde(flatten)]
-    pub(super) result: DetectionResult,
+    pub warnings: Vec<PointWarning>,
     /// Times and load in terms of the clock, which compare between periods of different lengths.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[serde(default, deserialize_with = "or_default", skip_serializing_if = "Option::is_none")]
     pub(super) timed: Option<Timed>,
     /// The effects of a split; absent without one.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[serde(default, deserialize_with = "or_default", skip_serializing_if = "Option::is_none")]
     pub(super) healing: Option<Healing>,
     /// The joining of newcomers; absent without any.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[serde(default, deserialize_with = "or_default", skip_serializing_if = "Option::is_none")]
     pub(super) joining: Option<Agreement>,
+    /// The machines of `--hosts`; absent on one machine.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) hosts: Option<NodeHosts>,
 }
 
 /// Times in nanoseconds, over the crashes that reached the stage, and null if none did; and a node's load in a second.
-#[derive(Debug, Serialize, JsonSchema)]
+#[derive(Debug, Serialize, Deserialize, JsonSchema)]
 pub(super) struct Timed {
     /// Crashes after which no probe of the crashed node failed within the trial.
     pub(super) undetected: usize,
@@ -73,7 +69,7 @@ pub(super) struct Timed {
 }
 
 /// The members that were declared dead from the start of a split on, without those that crashed, and their return.
-#[derive(Debug, Serialize, JsonSchema)]
+#[derive(Debug, Serialize, Deserialize, JsonSchema)]
 pub(super) struct Healing {
     /// Share of the members that were cut off, and that one of the rest declared dead.
     pub(super) cut_off_dead: Spread,
@@ -84,7 +80,7 @@ pub(super) struct Healing {
 }
 
 /// The time until every member has certain others in its list.
-#[derive(Debug, Serialize, JsonSchema)]
+#[derive(Debug, Serialize, Deserialize, JsonSchema)]
 pub(super) struct Agreement {
     /// In nanoseconds, over the trials that came to it; null if none did.
     pub(super) time_ns: Option<Spread>,

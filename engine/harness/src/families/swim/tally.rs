@@ -3,9 +3,9 @@
 use quorumbench_protocols::{Nanos, NodeId};
 
 use super::observed::{Observed, Survivor};
-use super::results::{Agreement, Healing, Timed};
+use super::results::{Agreement, Detection, Healing, Timed};
 use super::scenario::Scenario;
-use crate::results::{Detection, Spread};
+use crate::results::Spread;
 use crate::spec::{Point, Rounds};
 
 /// Combined results of the trials so far. Their order does not matter.

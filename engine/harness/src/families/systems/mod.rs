@@ -51,7 +51,7 @@ pub(super) static FAMILY: Family = Family {
     configs: configs!("my-etcd" "kubernetes" "systems"),
     settling_time: cluster::trial::settling_time,
     checked: results::checked,
-    part: Some(results::PART),
+    parts: &[results::PART],
     tables: watches::TABLES,
     title: "Watchers",
     main: &["p50", "p99", "watch-p99"],

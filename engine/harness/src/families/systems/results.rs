@@ -114,7 +114,7 @@ fn findings(point: &Point, measured: &Measured, check: bool) -> Result<Option<Fi
     let mut lost = Vec::new();
     if let Some(found) = &found {
         lost_writes = drill::lost_writes(report, &found.lost_writes);
-        lost = drill::lost_by_fault(report, &lost_writes, &measured.outcome.faults);
+        lost = drill::lost_by_fault(report, &lost_writes, &measured.faults);
         if found.verdict == Some(Verdict::Unknown) {
             warnings.push(
                 UNCHECKED
@@ -226,7 +226,7 @@ fn judge(
             format!("{system} judged {count} of them wrongly; one of key {key} {what}"),
         );
     }
-    let leaders = measured.outcome.events.iter().filter(|event| event.kind == EventKind::Leader).count();
+    let leaders = measured.events.iter().filter(|event| event.kind == EventKind::Leader).count();
     let document = system.info().system.and_then(|info| info.stale_reads).filter(|_| leaders > 1);
     let stale = stale_reads(point, found);
     match (&stale, document, &found.verdict) {

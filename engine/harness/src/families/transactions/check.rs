@@ -17,8 +17,9 @@ use quorumbench_protocols::Payload;
 use quorumbench_protocols::commit::{Bank, History, Participant, Scheme, Span, TxnId, Verdict};
 use serde::{Deserialize, Serialize};
 
+use super::results::TransactionResult;
 use crate::check::witness::{Applied, Asked, Trace, WitnessViolation, content, digest};
-use crate::cluster::Outcome;
+use crate::cluster::Measured;
 use crate::registry::Checked;
 use crate::results::PointRecord;
 use crate::spec::Point;
@@ -35,14 +36,15 @@ pub(super) enum Note {
     GivenUp(TxnId, Participant),
 }
 
-pub(super) fn of_run(point: &Point, outcome: &Outcome, trace: &Trace) -> Result<(), WitnessViolation> {
-    let Some(recording) = &outcome.recording.transactions else { return Ok(()) };
-    verify(trace, recording, point.transactions.rules.scheme).map(drop)
+pub(super) fn of_run(point: &Point, measured: &Measured) -> Result<(), WitnessViolation> {
+    let Some(recording) = &measured.recording.transactions else { return Ok(()) };
+    verify(&measured.trace, recording, point.transactions.rules.scheme).map(drop)
 }
 
 /// Says what the schemes of these runs promise, which their check has shown.
 pub(super) fn checked(runs: &[&PointRecord]) -> Option<Checked> {
-    let unsettled = runs.iter().filter_map(|run| Some(run.transactions.as_ref()?.unsettled)).reduce(|a, b| a + b)?;
+    let unsettled =
+        runs.iter().filter_map(|run| Some(TransactionResult::in_record(run)?.unsettled)).reduce(|a, b| a + b)?;
     let is_run = |scheme: &Scheme| runs.iter().any(|run| run.axis("scheme") == scheme.name());
     let schemes: Vec<Scheme> = Scheme::ALL.iter().copied().filter(is_run).collect();
     let named = |is: fn(Scheme) -> bool| {

@@ -1,11 +1,11 @@
 //! Transactions over consensus groups: atomic commit, TCC, sagas and messages. Clients run the coordinators.
 
-pub(crate) mod check;
+pub mod check;
 mod client;
 mod conflicts;
 mod figures;
 mod keys;
-pub(crate) mod results;
+pub mod results;
 pub(crate) mod settings;
 mod settlement;
 mod timing;
@@ -25,7 +25,7 @@ pub(super) static FAMILY: Family = Family {
     settling_time: timing::settling_time,
     check: check::of_run,
     checked: check::checked,
-    part: Some(settlement::PART),
+    parts: &[results::PART, settlement::PART],
     warning_kinds: warnings::WARNING_KINDS,
     main: &["throughput", "p50", "refused"],
     ..Family::EMPTY

@@ -1,13 +1,25 @@
 //! Results of transactions, and the figures that theory predicts.
 
-use quorumbench_node::measure::transactions::{TransactionCounts, TransactionRecording};
-use schemars::JsonSchema;
+use quorumbench_node::measure::transactions::TransactionCounts;
+use schemars::{JsonSchema, SchemaGenerator};
 use serde::{Deserialize, Serialize};
+use serde_json::json;
 
 use super::keys::READ_ONLY;
 use super::timing::{Transfer, Trips};
-use crate::results::Percentiles;
+use crate::cluster::Measured;
+use crate::registry::{Findings, LinePart};
+use crate::results::{Percentiles, PointRecord};
 use crate::spec::Point;
+
+pub(super) const PART: LinePart = LinePart {
+    key: "transactions",
+    of: |point, measured, _| {
+        Ok(TransactionResult::of(point, measured)
+            .map(|result| Findings { value: json!(result), ..Findings::default() }))
+    },
+    schema: SchemaGenerator::subschema_for::<TransactionResult>,
+};
 
 /// Figures of a point's transactions. A user is one transaction with its retries, and counts as one command of the
 /// point.
@@ -70,12 +82,18 @@ pub struct TransactionTheory {
 }
 
 impl TransactionResult {
-    /// Returns the figures of a run of `point` with a window of `window_ns`.
-    pub fn of(point: &Point, recording: &TransactionRecording, window_ns: u64) -> Self {
+    /// Reads the figures from a stored line; `None` where clients sent single commands.
+    pub fn in_record(record: &PointRecord) -> Option<Self> {
+        record.parts.read(PART.key)
+    }
+
+    /// Returns the figures of a run of `point`; `None` where clients sent single commands.
+    pub fn of(point: &Point, measured: &Measured) -> Option<Self> {
+        let recording = measured.recording.transactions.as_deref()?;
         let counts = recording.counts;
         let mean = |count: u64| count as f64 / counts.users as f64;
         let held_ns = Percentiles::from(&recording.held);
-        Self {
+        Some(Self {
             settled_ns: Percentiles::from(&recording.settled),
             held_ns,
             per_user: (counts.users > 0).then(|| PerUser {
@@ -90,8 +108,8 @@ impl TransactionResult {
             longest_doubt_ns: recording.in_doubt.values().copied().max(),
             split: recording.split.len() as u64,
             unsettled: recording.unsettled.len() as u64,
-            theory: TransactionTheory::of(point, held_ns.mean * held_ns.count as f64 / window_ns as f64),
-        }
+            theory: TransactionTheory::of(point, held_ns.mean * held_ns.count as f64 / measured.window_ns as f64),
+        })
     }
 }
 

@@ -10,16 +10,16 @@ use serde::Serialize;
 use serde_json::json;
 
 use super::timing::{Timing, Transfer, Trips};
-use crate::cluster::{Fault, FaultKind, Measured, Target};
+use crate::cluster::{Fault, FaultKind, Target};
 use crate::registry::{Findings, LinePart};
 use crate::spec::Point;
 
 pub(super) const PART: LinePart = LinePart {
     key: "settlement",
-    of: |point, Measured { outcome, .. }, _| {
-        let window = Duration::from_nanos(outcome.window_ns);
+    of: |point, measured, _| {
+        let window = Duration::from_nanos(measured.window_ns);
         let settlement =
-            outcome.recording.transactions.as_deref().map(|recording| Settlement::of(point, recording, window));
+            measured.recording.transactions.as_deref().map(|recording| Settlement::of(point, recording, window));
         Ok(settlement.map(|settlement| Findings { value: json!(settlement), ..Findings::default() }))
     },
     schema: SchemaGenerator::subschema_for::<Settlement>,

@@ -2,9 +2,10 @@
 
 use quorumbench_protocols::commit::Scheme;
 
+use super::results::TransactionResult;
 use super::timing::Transfer;
 use crate::diagnosis::doubts::{Repetition, WarningKind, WarningSeverity, loss_or_violation, warning};
-use crate::results::{PointRecord, TransactionResult};
+use crate::results::PointRecord;
 use crate::spec::{Transactions, duration_text};
 use crate::text::{thousands, time_text};
 
@@ -19,8 +20,8 @@ pub(super) const WARNING_KINDS: &[WarningKind] = &[
     loss_or_violation(&["manual"], None, "needed manual repair"),
 ];
 
-fn short_vote_timeout(Repetition { point, record, .. }: &Repetition<'_>) -> Option<String> {
-    let transactions = record.transactions.as_ref()?;
+fn short_vote_timeout(Repetition { point, measured, record, .. }: &Repetition<'_>) -> Option<String> {
+    let transactions = &TransactionResult::of(point, measured)?;
     let timeout = duration_text(point.transactions.vote_timeout);
     let voted = Transfer::of(point).slowest().voted;
     if voted >= point.transactions.vote_timeout {
@@ -37,8 +38,8 @@ fn short_vote_timeout(Repetition { point, record, .. }: &Repetition<'_>) -> Opti
     })
 }
 
-fn short_recheck(Repetition { point, record, .. }: &Repetition<'_>) -> Option<String> {
-    let transactions = record.transactions.as_ref()?;
+fn short_recheck(Repetition { point, measured, record, .. }: &Repetition<'_>) -> Option<String> {
+    let transactions = &TransactionResult::of(point, measured)?;
     let Transactions { recheck, rules, .. } = point.transactions;
     let is_slow = record.faults.is_empty() && u128::from(transactions.settled_ns.p50) > recheck.as_nanos()
         || is_common(record, transactions, transactions.in_doubt);

@@ -34,7 +34,7 @@ pub(in crate::families) static FAMILY: Family = Family {
     settling_time: |point| {
         if is_its(point) { usual_wait(point) + 8 * point.get::<Duration>(&INTERVAL) } else { Duration::ZERO }
     },
-    part: Some(LinePart { key: "forks", of: findings, schema: SchemaGenerator::subschema_for::<Forks> }),
+    parts: &[LinePart { key: "forks", of: findings, schema: SchemaGenerator::subschema_for::<Forks> }],
     tables: &[Table {
         section: "forks",
         title: "Blocks and forks",

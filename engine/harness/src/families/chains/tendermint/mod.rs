@@ -33,7 +33,7 @@ pub(in crate::families) static FAMILY: Family = Family {
     configs: configs!("liars"),
     // A height with a dead proposer takes two timeouts, and each further round longer.
     settling_time: |point| u32::from(is_its(point)) * (4 * point.cluster.election_timeout + 8 * point.longest_way()),
-    part: Some(LinePart { key: "heights", of: findings, schema: SchemaGenerator::subschema_for::<Heights> }),
+    parts: &[LinePart { key: "heights", of: findings, schema: SchemaGenerator::subschema_for::<Heights> }],
     tables: &[Table {
         section: "heights",
         title: "Heights of Tendermint",
@@ -113,7 +113,7 @@ fn findings(point: &Point, measured: &Measured, _: bool) -> Result<Option<Findin
     let for_each = |sum: u64| (most.heights > 0).then(|| sum as f64 / most.heights as f64);
     let replicas = point.servers() as f64;
     let heights = Heights {
-        per_s: (most.heights > 0).then(|| most.heights as f64 * 1e9 / measured.outcome.window_ns as f64),
+        per_s: (most.heights > 0).then(|| most.heights as f64 * 1e9 / measured.window_ns as f64),
         rounds: for_each(most.rounds),
         messages: for_each(all.iter().map(|counts| counts.messages).sum()).filter(|_| point.faults().is_empty()),
         double_votes: honest().map(|counts| counts.double_votes).max().unwrap_or(0),

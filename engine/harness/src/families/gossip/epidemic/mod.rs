@@ -13,8 +13,8 @@ use std::sync::atomic::AtomicBool;
 use quorumbench_protocols::gossip::{self, Backup, GossipConfig, Mongering};
 use quorumbench_protocols::{Nanos, NodeId, Prng};
 
+use super::results::Epidemic;
 use crate::families::gossip::population::{Summary, TrialProgress, TrialTimes, epidemic_of, places, stages};
-use crate::results::Epidemic;
 use crate::spec::{Gossip, Judging, PartnerChoice, Rounds, Style};
 
 use trips::Trips;

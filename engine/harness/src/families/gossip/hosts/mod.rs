@@ -12,10 +12,11 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use quorumbench_protocols::{Nanos, Prng};
 
+use super::results::{Epidemic, Theory};
 use crate::cluster::DriveError;
 use crate::families::gossip::broadcast::Broadcast;
 use crate::families::gossip::population::{Summary, Tally, TrialProgress, TrialTimes, epidemic_of};
-use crate::results::{Epidemic, Real, Theory};
+use crate::results::Real;
 use crate::spec::Point;
 use crate::text::thousands;
 use crate::trials::hosts::{Costs, Handler, HostOutput, Hosted, Plan, Record, conduct};

@@ -5,10 +5,12 @@ use std::sync::atomic::AtomicBool;
 use quorumbench_protocols::Nanos;
 
 use super::{Progress, in_virtual_time};
-use crate::diagnosis::warnings::of_epidemic;
+use crate::diagnosis::rules::trials::{missed_cycles, of_trials};
 use crate::families::gossip::epidemic::epidemic;
+use crate::families::gossip::keys::INTERVAL;
 use crate::families::gossip::population::Tally;
-use crate::results::{Epidemic, PointWarning};
+use crate::families::gossip::results::Epidemic;
+use crate::results::PointWarning;
 use crate::spec::Point;
 use crate::trials::hosts::tests::{Conditions, MS, STALL_NS, Trials, first_cycle, parse};
 
@@ -192,7 +194,7 @@ fn turns_and_wake_ups_are_late_after_half_a_cycle() {
             Trials::<Progress>::run(&point, &Conditions { stalled_hosts: 1..2, host_stall, ..Conditions::default() });
         let real = trials.real();
         assert_eq!((real.late_turns, real.stalls, trials.epidemic().residue.max), (late_turns, stalls, 0.0));
-        let warnings: Vec<_> = of_epidemic(Some(&real)).iter().map(PointWarning::from).collect();
+        let warnings: Vec<_> = of_trials(&real).into_iter().chain(missed_cycles(&real, &INTERVAL)).collect();
         let names = warnings.iter().map(PointWarning::code).filter(|&name| name != "debug_build");
         assert!(names.eq(warning), "{warnings:?}");
     }

@@ -1,7 +1,8 @@
 //! Figures of newcomers, apart from those of the nodes that were there from the start.
 
 use super::trial::EpidemicTrial;
-use crate::results::{Newcomers, Spread};
+use crate::families::gossip::results::Newcomers;
+use crate::results::Spread;
 use crate::spec::Gossip;
 
 /// Figures of one update, named as in [`Newcomers`].

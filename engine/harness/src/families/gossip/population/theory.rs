@@ -4,7 +4,7 @@
 //! `traffic`. The formulas for rounds hold up to a constant. The residue predicted for a coin is also shown for a
 //! counter, whose actual residue is lower.
 
-use crate::results::Theory;
+use crate::families::gossip::results::Theory;
 use crate::spec::{Acts, Exchange, Gossip, Interest, PartnerChoice, Rounds, Stop, Style, Toss, View};
 
 /// Returns the predictions for `nodes` nodes with these rules, which were measured to send `traffic` updates each. Empty

@@ -7,8 +7,8 @@ use quorumbench_protocols::Prng;
 
 use super::newcomers::{self, Arrivals};
 use super::{EpidemicTrial, Population, TrialTimes, theory};
-use crate::families::gossip::results::{Reach, Timed};
-use crate::results::{Epidemic, Spread};
+use crate::families::gossip::results::{Epidemic, Reach, Timed};
+use crate::results::Spread;
 use crate::spec::{Gossip, Style};
 use crate::trials::parallel;
 

@@ -38,7 +38,7 @@ use quorumbench_protocols::reconcile::{
 };
 use quorumbench_protocols::{NodeId, Prng};
 
-use crate::results::Convergence;
+use super::results::Convergence;
 use crate::spec::{self, CrdtType, DeletionName, DigestName, Point, ProtocolName, SyncName};
 use crate::trials::parallel;
 use trial::{Plan, Remains, Trial};

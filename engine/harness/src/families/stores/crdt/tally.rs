@@ -1,7 +1,8 @@
 //! Statistics over many trials.
 
 use super::trial::{Reached, Remains, Trial};
-use crate::results::{Convergence, Parts, Remainder, Restored, Spread};
+use crate::families::stores::results::{Convergence, Parts, Remainder, Restored};
+use crate::results::Spread;
 
 /// Summarises trials with this many replicas.
 pub(super) fn convergence(nodes: usize, trials: &[Trial]) -> Convergence {

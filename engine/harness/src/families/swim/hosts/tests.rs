@@ -7,9 +7,9 @@ use quorumbench_testing::PATIENCE;
 
 use super::FailureDetection;
 use crate::cluster::DriveError;
+use crate::families::swim::results::Detection;
 use crate::families::swim::tally::Tally;
 use crate::families::swim::virtual_time::in_virtual_time;
-use crate::results::Detection;
 use crate::spec::Point;
 use crate::trials::hosts::conduct;
 use crate::trials::hosts::tests::{Conditions, MS, SEED, Trials, first_cycle, parse};

@@ -41,7 +41,7 @@ pub(crate) static FAMILY: Family = Family {
     preflight: |point| point.description().map_or(Ok(()), |description| description.find_client_programs(point)),
     subject: "your own system",
     configs: configs!("system-curve" "system-failover" "system-faults" "system-gate" "system-drill"),
-    part: Some(results::PART),
+    parts: &[results::PART],
     warning_kinds: warnings::WARNING_KINDS,
     ..Family::EMPTY
 };

@@ -1,0 +1,86 @@
+//! Links that lost frames or connections, and emulated links that differed from their config.
+
+use super::malformed_frames::malformed;
+use crate::diagnosis::doubts::{Repetition, WarningKind, WarningSeverity, warning};
+use crate::fault_kinds::FaultInfo;
+use crate::results::FaultLine;
+
+pub(crate) const DROPPED_FRAMES: WarningKind =
+    warning("dropped_frames", "frames were dropped because a link was full or down", "without a fault, lower the load")
+        .after(cuts_off)
+        .raised_by(dropped_frames);
+
+pub(crate) const DISTURBED: WarningKind = warning(
+    "disturbed",
+    "connections were lost, or came from outside the cluster",
+    "use ports that no other program uses",
+)
+.after(cuts_off)
+.raised_by(disturbed);
+
+pub(crate) const LINK_LIMITED: WarningKind = warning(
+    "link_limited",
+    "the packet forwarder of emulated links could not keep up",
+    "lower the load, or set network.mover",
+)
+.marks(WarningSeverity::Disturbing, "disturbed")
+.told("The emulated links were the bottleneck: ")
+.of_overload()
+.of_generator()
+.raised_by(link_limited);
+
+pub(crate) const COARSE_LINK: WarningKind = warning(
+    "coarse_link",
+    "frames were sent late by over a tenth of an emulated delay",
+    "set cluster.wait to \"spin\", or use longer delays",
+)
+.raised_by(coarse_link);
+
+fn cuts_off(fault: &FaultLine) -> bool {
+    FaultInfo::named(&fault.kind).is_some_and(FaultInfo::cuts_off)
+}
+
+fn dropped_frames(Repetition { measured, .. }: &Repetition<'_>) -> Option<String> {
+    dropped_text(measured.replicas.counters.dropped_frames + measured.clients.counters.dropped_frames)
+}
+
+pub(crate) fn dropped_text(frames: u64) -> Option<String> {
+    (frames > 0).then(|| format!("{frames} frames were dropped because a link was full or down"))
+}
+
+fn disturbed(Repetition { measured, .. }: &Repetition<'_>) -> Option<String> {
+    let counters = measured.replicas.counters.plus(measured.clients.counters);
+    disturbed_text(counters.lost_connections, counters.strangers, malformed(measured))
+}
+
+pub(super) fn disturbed_text(lost: u64, strangers: u64, malformed: u64) -> Option<String> {
+    (lost + strangers + malformed > 0).then(|| format!(
+        "{lost} connections lost, {strangers} connections from outside the cluster refused, {malformed} malformed frames"
+    ))
+}
+
+/// Warns if the mover of packets was the bottleneck: then it was measured, and not the cluster.
+fn link_limited(Repetition { point, measured, .. }: &Repetition<'_>) -> Option<String> {
+    let effort = measured.packets.as_ref()?.effort?;
+    let busy = effort.busy(measured.window_ns);
+    (busy > 0.9 && !point.cluster.wait.polls() || effort.overrun > 0).then(|| {
+        format!(
+            "the packet forwarder was {:.0} % busy, and the kernel dropped {} packets that it did not read in time",
+            busy * 100.0,
+            effort.overrun
+        )
+    })
+}
+
+fn coarse_link(Repetition { point, measured, .. }: &Repetition<'_>) -> Option<String> {
+    coarse_text(point.shortest_way().as_nanos() as u64, measured.lateness.value_at_quantile(0.99))
+}
+
+/// Warns if frames were late by more than a tenth of the shortest one-way delay.
+pub(super) fn coarse_text(way_ns: u64, late_ns: u64) -> Option<String> {
+    (way_ns > 0 && late_ns > way_ns / 10).then(|| format!(
+        "1 % of the frames were sent {:.0} us late or more, over links of {:.0} us; let nodes poll (`cluster.wait`), \
+         or use longer delays",
+        late_ns as f64 / 1e3, way_ns as f64 / 1e3
+    ))
+}

@@ -1,0 +1,53 @@
+//! The optional parts of a stored line, and those that families add to a point with commands.
+
+use std::borrow::Cow;
+
+use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Deserializer, Serialize};
+use serde_json::{Map, Value as Json};
+
+use crate::registry;
+use crate::sorting::InsertAll;
+
+/// The parts that families add to a line, by their keys.
+#[derive(Debug, Default, Serialize)]
+pub struct FamilyParts(Map<String, Json>);
+
+impl FamilyParts {
+    pub fn add(&mut self, key: &str, value: Json) {
+        self.0.insert(key.into(), value);
+    }
+
+    /// Reads the part with this key; `None` if the line lacks it, or has it in another form.
+    pub fn read<T: DeserializeOwned>(&self, key: &str) -> Option<T> {
+        T::deserialize(self.0.get(key)?).ok()
+    }
+}
+
+impl<'de> Deserialize<'de> for FamilyParts {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        let mut parts = Map::deserialize(deserializer)?;
+        parts.retain(|key, _| registry::families().flat_map(|family| family.parts).any(|part| part.key == key));
+        Ok(Self(parts))
+    }
+}
+
+impl JsonSchema for FamilyParts {
+    fn schema_name() -> Cow<'static, str> {
+        "FamilyParts".into()
+    }
+
+    fn json_schema(generator: &mut SchemaGenerator) -> Schema {
+        let parts = registry::families().flat_map(|family| family.parts);
+        let properties: Map<_, _> = parts.map(|part| (part.key.into(), (part.schema)(generator).into())).insert_all();
+        json_schema!({ "type": "object", "properties": properties })
+    }
+}
+
+/// Reads a part of a line that a run can do without, so that a part that cannot be read does not hide the rest.
+pub(crate) fn or_default<'de, D: Deserializer<'de>, T: DeserializeOwned + Default>(
+    deserializer: D,
+) -> Result<T, D::Error> {
+    Ok(T::deserialize(&Json::deserialize(deserializer)?).unwrap_or_default())
+}
