@@ -149,8 +149,7 @@ fn unvaried_settings(points: &[&Coordinates]) -> Place {
         let is_default = key.default_value().is_some_and(|default| json_text(&default.to_json()) == *value);
         let is_main = MAIN.contains(&key.coordinate) || LOADS.contains(&key.coordinate);
         // A chart travels, and paths and addresses should not. The basis says `sim`.
-        let is_left_out =
-            key.kind == Kind::Folder && key.section != "network" && key.section != "load" || value == "sim";
+        let is_left_out = key.kind == Kind::Folder && key.section != "load" || value == "sim";
         let is_shown = (is_main || !is_default) && !is_left_out && values.all(|other| other == value);
         is_shown.then(|| (key.coordinate.to_owned(), value.clone()))
     };

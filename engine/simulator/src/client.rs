@@ -17,7 +17,7 @@ use quorumbench_node::load::planner::{PlannedMix, Planner};
 use quorumbench_node::load::request::Request;
 use quorumbench_node::load::{CommandStream, KvCommand, Mix};
 use quorumbench_node::measure::Window;
-use quorumbench_node::settings::{KeyPattern, OnConflict, Payloads, Shares};
+use quorumbench_node::settings::{OnConflict, Payloads, Shares};
 use quorumbench_protocols::{Frame, Nanos, NodeId, Payload, Prng, Recipients, Transmit};
 
 use super::checks::{Checks, Read, Violation};
@@ -215,8 +215,7 @@ impl Client {
             reads_apart: self.options.mode != ReadsMode::Log,
             batch_bytes: u32::MAX as usize,
         };
-        let keys =
-            KeyChooser::new(KeyPattern::Plain(Keys::Uniform { count: self.options.keys }), 0, 1, self.variant.groups);
+        let keys = KeyChooser::new(Keys::Uniform { count: self.options.keys }, 0, 1, self.variant.groups);
         self.measured.plan_with(Planner::new(mix, keys, seed), self.options.commands as usize);
         self
     }

@@ -227,7 +227,7 @@ impl Case {
 /// Draws a value of the key's type, near its default. Names, paths and other text need a row in [`VALUES`].
 fn by_type(key: &Key, prng: &mut Prng) -> Option<String> {
     let near = scaled(key.default?, pick(prng, &[0.5, 2.0, 4.0]));
-    Some(match key.values() {
+    Some(match key.values().plain() {
         Kind::Choice(choices) => format!("'{}'", pick(prng, choices).name),
         Kind::Switch => (key.default != Some("true")).to_string(),
         Kind::Count { .. } | Kind::Limit { .. } => near.unwrap_or_else(|| pick(prng, &["1", "2"]).into()),

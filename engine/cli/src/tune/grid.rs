@@ -19,7 +19,7 @@ pub fn grid(key: &Key, base: &Value) -> Result<Vec<Value>, String> {
     if let (Value::Auto, Some(least)) = (base, least_of_auto(key)) {
         return Ok([vec![Value::Auto], grid(key, &least)?].concat());
     }
-    if let (Kind::Duration { .. }, Value::Label(text)) = (key.values(), base)
+    if let (Kind::Duration { .. }, Value::Label(text)) = (key.values().plain(), base)
         && let Ok(ns) = duration_ns(text)
     {
         // A description's duration keeps its spelling.
@@ -27,7 +27,7 @@ pub fn grid(key: &Key, base: &Value) -> Result<Vec<Value>, String> {
         let spelt = |value| if value == same { base.clone() } else { value };
         return Ok(grid(key, &same)?.into_iter().map(spelt).collect());
     }
-    let values = match (key.values(), base) {
+    let values = match (key.values().plain(), base) {
         (Kind::Count { min, max }, Value::Count(base)) => whole(*base, 1, min, max, Value::Count),
         (Kind::Size { min, max }, Value::Size(base)) => whole(*base, 64, min, max, Value::Size),
         (Kind::Duration { min, max }, Value::Duration(base)) => {
@@ -47,7 +47,7 @@ pub fn grid(key: &Key, base: &Value) -> Result<Vec<Value>, String> {
 
 /// Returns whether the values of a key are amounts, so that each has neighbours.
 pub(super) fn is_explorable(key: &Key) -> bool {
-    matches!(key.values(), Kind::Count { .. } | Kind::Size { .. } | Kind::Duration { .. } | Kind::Number { .. })
+    matches!(key.values().plain(), Kind::Count { .. } | Kind::Size { .. } | Kind::Duration { .. } | Kind::Number { .. })
 }
 
 /// Adds the part of the grid around a key's default that lies outside of these values. A start far from the best values may lie
@@ -107,7 +107,7 @@ fn of_size(key: &Key, size: f64) -> Option<Value> {
     let micros = whole / 1000;
     let unit = 10_u64.pow(micros.max(1).ilog10().saturating_sub(2));
     let time = Duration::from_micros(micros / unit * unit);
-    match key.values() {
+    match key.values().plain() {
         Kind::Count { min, max } if (min.max(1)..=max).contains(&whole) => Some(Value::Count(whole)),
         Kind::Size { min, max } if (min.max(1)..=max).contains(&whole) => Some(Value::Size(whole)),
         Kind::Duration { min, max } if !time.is_zero() && (min..=max).contains(&time) => Some(Value::Duration(time)),

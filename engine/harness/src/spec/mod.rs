@@ -93,17 +93,15 @@ pub(crate) use parsing::error::{Complaint, Source, nearest};
 pub use parsing::overrides::is_settable;
 pub use parsing::question::{MAX_FIGURES, Question, figure_help, is_of_question, without_question};
 pub use parsing::ycsb::is_ycsb_property;
-pub(crate) use quorumbench_node::settings::KeyPattern;
 pub use quorumbench_node::settings::units::{duration_ns, duration_text, size_bytes, size_text};
 pub use quorumbench_node::settings::{Keys, OperationKind, SyncTimes, rounded};
 pub(crate) use settings::names::TRANSPORTS;
 pub use settings::names::{
     ArrivalName, Choice, Cipher, CounterName, Durability, Emulation, EntryName, ExperimentKind, JitterDistribution,
-    MachineName, Mover, Pin, Placement, ProtocolName, QuicCongestion, QuicStreams, ReadsMode, Rounds, SnapshotBasis,
-    ThreadsName, TransportName, Wait,
+    MachineName, Mover, Pin, Placement, PreloadName, ProtocolName, QuicCongestion, QuicStreams, ReadsMode, Rounds,
+    SnapshotBasis, ThreadsName, TransportName, Wait,
 };
 pub use settings::network::{Link, LinkEnd, Network, Way};
-pub use settings::operations::PreloadName;
 pub use settings::point::{
     Arrival, Batch, Cluster, Cost, FirstLeader, Load, Point, Reads, Run, Storage, TransportOptions,
 };

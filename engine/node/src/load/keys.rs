@@ -6,12 +6,12 @@
 use quorumbench_protocols::Prng;
 
 use super::zipf::Zipf;
-use crate::settings::{KeyPattern, Keys};
+use crate::settings::Keys;
 
 /// The keys of a client. Like a process of YCSB, it knows only its own inserts, and only once they are answered.
 #[derive(Debug)]
 pub struct KeyChooser {
-    pattern: KeyPattern,
+    pattern: Keys,
     zipf: Option<Zipf>,
     /// The number of items that `zipf` has.
     ranks: u64,
@@ -26,13 +26,11 @@ pub struct KeyChooser {
 }
 
 impl KeyChooser {
-    pub fn new(pattern: KeyPattern, client: usize, clients: usize, groups: u16) -> Self {
+    pub fn new(pattern: Keys, client: usize, clients: usize, groups: u16) -> Self {
         let (ranks, exponent) = match pattern {
-            KeyPattern::Plain(Keys::Zipf { count, exponent }) | KeyPattern::Latest { count, exponent } => {
-                (count, exponent)
-            }
-            KeyPattern::Scrambled { .. } => (SCRAMBLED_ITEMS, SCRAMBLED_EXPONENT),
-            KeyPattern::Plain(Keys::Uniform { .. }) | KeyPattern::Hotspot { .. } => (0, 0.0),
+            Keys::Zipf { count, exponent } | Keys::Latest { count, exponent } => (count, exponent),
+            Keys::Scrambled { .. } => (SCRAMBLED_ITEMS, SCRAMBLED_EXPONENT),
+            Keys::Uniform { .. } | Keys::Hotspot { .. } => (0, 0.0),
         };
         let zipf = (ranks > 0).then(|| Zipf::new(ranks, exponent));
         let (client, clients, groups) = (client as u64, clients as u64, groups.into());
@@ -43,19 +41,19 @@ impl KeyChooser {
     pub(super) fn new_key(&mut self) -> u64 {
         let (round, step) = (self.new_keys / self.groups, self.new_keys % self.groups);
         self.new_keys += 1;
-        self.pattern.nearest().count() + (round * self.clients + self.client) * self.groups + step
+        self.pattern.count() + (round * self.clients + self.client) * self.groups + step
     }
 
     pub(super) fn on_inserted(&mut self, key: u64) {
         match self.pattern {
-            KeyPattern::Latest { count, exponent } => {
+            Keys::Latest { count, exponent } => {
                 self.inserted.push(key);
                 if count + self.inserted.len() as u64 > self.ranks {
                     self.ranks *= 2;
                     self.zipf = Some(Zipf::new(self.ranks, exponent));
                 }
             }
-            KeyPattern::Scrambled { inserted, .. } if self.inserted.len() as u64 <= inserted => self.inserted.push(key),
+            Keys::Scrambled { inserted, .. } if self.inserted.len() as u64 <= inserted => self.inserted.push(key),
             _ => {}
         }
     }
@@ -72,12 +70,12 @@ impl KeyChooser {
     fn try_draw(&self, prng: &mut Prng) -> Option<u64> {
         let rank = self.zipf.as_ref().map_or(0, |zipf| zipf.draw(prng));
         let (count, index) = match self.pattern {
-            KeyPattern::Plain(Keys::Uniform { count }) => (count, prng.below(count)),
-            KeyPattern::Plain(Keys::Zipf { count, .. }) => (count, rank),
-            KeyPattern::Latest { count, .. } => (count, (count + self.inserted.len() as u64).checked_sub(rank + 1)?),
+            Keys::Uniform { count } => (count, prng.below(count)),
+            Keys::Zipf { count, .. } => (count, rank),
+            Keys::Latest { count, .. } => (count, (count + self.inserted.len() as u64).checked_sub(rank + 1)?),
             // YCSB's range includes its upper end.
-            KeyPattern::Scrambled { count, inserted } => (count, scrambled(rank) % (count + inserted + 1)),
-            KeyPattern::Hotspot { count, hot_keys, hot_commands } => {
+            Keys::Scrambled { count, inserted } => (count, scrambled(rank) % (count + inserted + 1)),
+            Keys::Hotspot { count, hot_keys, hot_commands } => {
                 let hot = (count as f64 * hot_keys) as u64;
                 let is_hot = hot == count || hot > 0 && prng.unit() < hot_commands;
                 (count, if is_hot { prng.below(hot) } else { hot + prng.below(count - hot) })
@@ -111,8 +109,7 @@ mod tests {
     #[test]
     fn a_hotspot_gets_its_share_of_the_commands() {
         for (hot_keys, hot_share) in [(0.1, 0.9), (0.0, 0.1), (1.0, 0.1)] {
-            let shares =
-                shares(&KeyChooser::new(KeyPattern::Hotspot { count: 100, hot_keys, hot_commands: 0.9 }, 0, 1, 1));
+            let shares = shares(&KeyChooser::new(Keys::Hotspot { count: 100, hot_keys, hot_commands: 0.9 }, 0, 1, 1));
             assert_eq!(shares.len(), 100);
             assert!((shares.range(..10).map(|(_, share)| share).sum::<f64>() - hot_share).abs() < 0.005);
         }
@@ -120,7 +117,7 @@ mod tests {
 
     #[test]
     fn the_latest_key_is_the_last_answered_insert() {
-        let mut chooser = KeyChooser::new(KeyPattern::Latest { count: 2, exponent: 1.0 }, 1, 2, 1);
+        let mut chooser = KeyChooser::new(Keys::Latest { count: 2, exponent: 1.0 }, 1, 2, 1);
         let keys = [(); 4].map(|()| chooser.new_key());
         keys[..3].iter().for_each(|&key| chooser.on_inserted(key));
         let shares = shares(&chooser);
@@ -133,7 +130,7 @@ mod tests {
     /// The sum of all weights is 26.47 by YCSB's `ScrambledZipfianGenerator`. The items beyond the first spread evenly.
     #[test]
     fn the_hottest_scrambled_key_has_the_share_of_the_first_of_ten_billion_items() {
-        let shares = shares(&KeyChooser::new(KeyPattern::Scrambled { count: 1000, inserted: 0 }, 0, 1, 1));
+        let shares = shares(&KeyChooser::new(Keys::Scrambled { count: 1000, inserted: 0 }, 0, 1, 1));
         assert_eq!((shares.len(), scrambled(0)), (1000, 6_284_781_860_667_377_211));
         assert!((shares[&(scrambled(0) % 1001)] - (1.0 / 26.47 + 0.0007)).abs() < 0.002);
     }
@@ -142,7 +139,7 @@ mod tests {
     fn no_two_inserts_have_the_same_key_and_each_client_reaches_all_groups() {
         let mut all = BTreeSet::new();
         for client in 0..4 {
-            let mut chooser = KeyChooser::new(KeyPattern::Plain(Keys::Uniform { count: 7 }), client, 4, 2);
+            let mut chooser = KeyChooser::new(Keys::Uniform { count: 7 }, client, 4, 2);
             let keys = [(); 10].map(|()| chooser.new_key());
             assert_eq!(keys.iter().filter(|&key| key % 2 == 0).count(), 5);
             all.extend(keys);

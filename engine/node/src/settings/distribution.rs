@@ -19,49 +19,41 @@ pub enum Keys {
         /// Skew of the distribution; YCSB uses 0.99.
         exponent: f64,
     },
-}
-
-impl Keys {
-    /// Number of keys.
-    pub const fn count(&self) -> u64 {
-        match *self {
-            Self::Uniform { count } | Self::Zipf { count, .. } => count,
-        }
-    }
-}
-
-/// Any distribution of keys, including those that [`Keys`], which is released, has no variant for.
-#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
-pub enum KeyPattern {
-    Plain(Keys),
     /// Zipf's distribution over the age of keys: the last one that was inserted is the most likely.
     Latest {
+        /// Number of keys.
         count: u64,
+        /// Skew of the distribution.
         exponent: f64,
     },
-    /// The share `hot_keys` of the keys gets the share `hot_commands` of the commands.
+    /// Some keys are hot.
     Hotspot {
+        /// Number of keys.
         count: u64,
+        /// Share of the keys that are hot.
         hot_keys: f64,
+        /// Share of the commands that access them.
         hot_commands: f64,
     },
-    /// YCSB's `zipfian`: Zipf's distribution over ten billion items, hashed to the keys and to so many `inserted` ones.
+    /// YCSB's `zipfian`: Zipf's distribution over ten billion items, hashed to the keys.
     Scrambled {
+        /// Number of keys.
         count: u64,
+        /// Number of inserted keys that items are hashed to as well.
         inserted: u64,
     },
 }
 
-impl KeyPattern {
+impl Keys {
     /// Parses a distribution. The error completes "cannot be ...: ".
     pub fn parse(text: &str) -> Result<Self, BadKeys> {
         let text = text.to_lowercase();
         let mut parts = text.split(':').map(str::trim);
         let name = parts.next().unwrap_or_default();
         let count = parts.next().and_then(whole).ok_or(BadKeys::Count);
-        let pattern = match name {
-            "uniform" => Self::Plain(Keys::Uniform { count: count? }),
-            "zipf" => Self::Plain(Keys::Zipf { count: count?, exponent: exponent(parts.next())? }),
+        let keys = match name {
+            "uniform" => Self::Uniform { count: count? },
+            "zipf" => Self::Zipf { count: count?, exponent: exponent(parts.next())? },
             "latest" => Self::Latest { count: count?, exponent: exponent(parts.next())? },
             "hotspot" => Self::Hotspot {
                 count: count?,
@@ -73,37 +65,31 @@ impl KeyPattern {
             }
             _ => return Err(BadKeys::Name),
         };
-        if parts.next().is_some() { Err(BadKeys::Parts) } else { Ok(pattern) }
+        if parts.next().is_some() { Err(BadKeys::Parts) } else { Ok(keys) }
     }
 
-    /// Returns the nearest distribution that has the same number of keys, and is uniform only if this one is.
-    pub fn nearest(self) -> Keys {
-        match self {
-            Self::Plain(keys) => keys,
-            Self::Latest { count, exponent } => Keys::Zipf { count, exponent },
-            Self::Hotspot { count, .. } | Self::Scrambled { count, .. } => Keys::Zipf { count, exponent: 0.0 },
-        }
-    }
-}
-
-impl fmt::Display for KeyPattern {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let count = whole_text(self.nearest().count());
+    /// Number of keys.
+    pub const fn count(&self) -> u64 {
         match *self {
-            Self::Plain(keys) => keys.fmt(f),
-            Self::Latest { exponent, .. } => write!(f, "latest:{count}:{exponent}"),
-            Self::Hotspot { hot_keys, hot_commands, .. } => write!(f, "hotspot:{count}:{hot_keys}:{hot_commands}"),
-            Self::Scrambled { inserted: 0, .. } => write!(f, "scrambled:{count}"),
-            Self::Scrambled { inserted, .. } => write!(f, "scrambled:{count}:{}", whole_text(inserted)),
+            Self::Uniform { count }
+            | Self::Zipf { count, .. }
+            | Self::Latest { count, .. }
+            | Self::Hotspot { count, .. }
+            | Self::Scrambled { count, .. } => count,
         }
     }
 }
 
 impl fmt::Display for Keys {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let count = whole_text(self.count());
         match *self {
-            Self::Uniform { count } => write!(f, "uniform:{}", whole_text(count)),
-            Self::Zipf { count, exponent } => write!(f, "zipf:{}:{exponent}", whole_text(count)),
+            Self::Uniform { .. } => write!(f, "uniform:{count}"),
+            Self::Zipf { exponent, .. } => write!(f, "zipf:{count}:{exponent}"),
+            Self::Latest { exponent, .. } => write!(f, "latest:{count}:{exponent}"),
+            Self::Hotspot { hot_keys, hot_commands, .. } => write!(f, "hotspot:{count}:{hot_keys}:{hot_commands}"),
+            Self::Scrambled { inserted: 0, .. } => write!(f, "scrambled:{count}"),
+            Self::Scrambled { inserted, .. } => write!(f, "scrambled:{count}:{}", whole_text(inserted)),
         }
     }
 }
@@ -177,9 +163,9 @@ mod tests {
             ("zipf:15e2", Keys::Zipf { count: 1500, exponent: 0.99 }, "zipf:1500:0.99"),
             ("zipf:1000:1", Keys::Zipf { count: 1000, exponent: 1.0 }, "zipf:1e3:1"),
         ] {
-            let keys = KeyPattern::parse(text).expect(text);
-            assert_eq!((keys, keys.to_string().as_str()), (KeyPattern::Plain(expected), written));
-            assert_eq!(KeyPattern::parse(written), Ok(keys));
+            let keys = Keys::parse(text).expect(text);
+            assert_eq!((keys, keys.to_string().as_str()), (expected, written));
+            assert_eq!(Keys::parse(written), Ok(keys));
         }
         for (text, written) in [
             ("Latest:1000", "latest:1e3:0.99"),
@@ -187,7 +173,7 @@ mod tests {
             ("hotspot: 50: 1 %: 90%", "hotspot:50:0.01:0.9"),
             ("scrambled:50:7", "scrambled:50:7"),
         ] {
-            assert_eq!(KeyPattern::parse(text).expect(text).to_string(), written);
+            assert_eq!(Keys::parse(text).expect(text).to_string(), written);
         }
     }
 
@@ -211,7 +197,7 @@ mod tests {
             ("hotspot:5:20:80", BadKeys::Share),
             ("zipf:5:", BadKeys::Exponent),
         ] {
-            assert_eq!(KeyPattern::parse(text), Err(expected), "{text}");
+            assert_eq!(Keys::parse(text), Err(expected), "{text}");
         }
     }
 }

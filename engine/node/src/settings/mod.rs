@@ -8,7 +8,6 @@ pub mod quoting;
 mod sync_times;
 pub mod units;
 
-pub use distribution::KeyPattern;
 pub use distribution::Keys;
 pub use names::{MachineName, SnapshotBasis};
 pub use operations::{OnConflict, OperationKind, Shares};

@@ -12,7 +12,7 @@ use quorumbench_protocols::{NodeId, ReadMode};
 use super::resources::resources_of;
 use super::setup::RecordOptions;
 use crate::registry;
-use crate::spec::{Durability, KeyPattern, Keys, MachineName, PARTIAL_BATCHES, Point};
+use crate::spec::{Durability, Keys, MachineName, PARTIAL_BATCHES, Point};
 
 pub(crate) fn client(point: &Point, id: NodeId, seed: u64, record: RecordOptions) -> Client {
     let mut client = Client::new(options(point, id), commands(point, seed)).with_timeout(point.load.timeout);
@@ -157,11 +157,9 @@ fn with_window(point: &Point, id: NodeId, home: Option<NodeId>, client: Client) 
 /// its load.
 fn planner(point: &Point, client: usize, seed: u64) -> Option<Planner> {
     let (has_keys, groups) = (point.cluster.machine == MachineName::Kv, point.cluster.groups);
-    let has_plain_keys = match point.key_pattern() {
-        KeyPattern::Plain(Keys::Uniform { count }) => {
-            count.is_multiple_of(groups.into()) || count >= MIN_EVEN_KEYS * u64::from(groups)
-        }
-        KeyPattern::Plain(_) => groups == 1,
+    let has_plain_keys = match point.load.keys {
+        Keys::Uniform { count } => count.is_multiple_of(groups.into()) || count >= MIN_EVEN_KEYS * u64::from(groups),
+        Keys::Zipf { .. } => groups == 1,
         _ => false,
     };
     // A stream decides between reads and writes only when a batch leaves, so its reads would wait while writes are spaced.
@@ -184,7 +182,7 @@ fn planner(point: &Point, client: usize, seed: u64) -> Option<Planner> {
         reads_apart: point.reads_apart().is_some(),
         batch_bytes: point.batch.bytes,
     };
-    Some(Planner::new(mix, KeyChooser::new(point.key_pattern(), client, point.load.clients, groups), seed))
+    Some(Planner::new(mix, KeyChooser::new(point.load.keys, client, point.load.clients, groups), seed))
 }
 
 /// Fewest uniform keys of a group at which one more or less does not matter.

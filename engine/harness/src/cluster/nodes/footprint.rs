@@ -62,7 +62,7 @@ fn expected_rate(point: &Point) -> f64 {
 
 /// Returns the expected number of different keys in so many draws.
 fn distinct(keys: Keys, draws: f64) -> f64 {
-    let exponent = if let Keys::Zipf { exponent, .. } = keys { exponent } else { 0.0 };
+    let exponent = if let Keys::Zipf { exponent, .. } | Keys::Latest { exponent, .. } = keys { exponent } else { 0.0 };
     let count = keys.count() as f64;
     // Keys whose ranks differ by less than a hundredth count as equally likely.
     let firsts = std::iter::successors(Some(1.0), |&first: &f64| Some((1.01 * first).ceil()));

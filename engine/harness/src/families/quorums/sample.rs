@@ -71,7 +71,7 @@ impl Sample {
         let max_halvings = match keys {
             Keys::Uniform { count } => (count / MIN_KEYS).checked_ilog2().unwrap_or(0).min(MAX_HALVINGS).into(),
             // The hottest keys decide the shares, so none may be left out.
-            Keys::Zipf { .. } => 0,
+            _ => 0,
         };
         let summary = Summary { halvings: 0, full_at_ns: u64::MAX, reads: Times::default(), writes: Times::default() };
         let mut this = Self { window: Nanos::ZERO..Nanos::ZERO, summary, max_halvings, replicas, parts: Vec::new() };

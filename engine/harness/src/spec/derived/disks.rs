@@ -32,7 +32,7 @@ impl Point {
 
 keys_of_list! { "disks":
     REPLICA = key("replica", count(0, 62), "2", "the id of the replica that has this disk");
-    SYNC = sync_times("sync", keys::SYNC.kind, "10ms", "the sync time of this disk, in place of cost.sync");
+    SYNC = key("sync", keys::SYNC.kind, "10ms", "the sync time of this disk, in place of cost.sync");
     BANDWIDTH = key("disk_bandwidth", keys::DISK_BANDWIDTH.kind, "125MB",
         "the bandwidth of this disk, in place of cost.disk_bandwidth");
 }

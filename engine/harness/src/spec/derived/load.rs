@@ -1,7 +1,7 @@
 //! Properties of a point's load that follow from several keys, and loads that are refused.
 
 use quorumbench_node::load::preload::Preload;
-use quorumbench_node::settings::{KeyPattern, OnConflict, OperationKind};
+use quorumbench_node::settings::{OnConflict, OperationKind};
 
 use crate::spec::checks::conflict::Conflict;
 use crate::spec::keys::key::Key;
@@ -9,26 +9,21 @@ use crate::spec::keys::{
     CAS, INSERTS, MACHINE, ON_CONFLICT, ON_REJECTION, PAYLOAD, POLICY, PRELOAD, PRELOAD_LIMIT, PROTOCOL, READS, RMW,
     YCSB,
 };
-use crate::spec::settings::names::MachineName;
-use crate::spec::settings::operations::PreloadName;
+use crate::spec::settings::names::{MachineName, PreloadName};
 use crate::spec::settings::point::Point;
 use crate::spec::settings::shedding::{OnRejection, Policy};
 use crate::text::joined;
 
 impl Point {
-    pub(crate) fn key_pattern(&self) -> KeyPattern {
-        self.operations.keys
-    }
-
     /// Returns the share of commands that begin with a read.
     pub fn read_share(&self) -> f64 {
-        self.load.reads + self.operations.rmw
+        self.load.reads + self.load.rmw
     }
 
     /// Returns whether the load has only reads and writes of one size.
     pub(crate) fn has_plain_operations(&self) -> bool {
         let is_plain = |kind| matches!(kind, OperationKind::Read | OperationKind::Write);
-        self.shares().kinds().all(is_plain) && self.operations.payloads.is_none()
+        self.shares().kinds().all(is_plain) && self.load.payloads.is_none()
     }
 
     pub fn limits_load(&self) -> bool {
@@ -42,21 +37,16 @@ impl Point {
 
     /// Returns whether the keys are written before the load begins.
     pub fn preloads(&self) -> bool {
-        match self.operations.preload {
-            PreloadName::Auto => self.read_share() + self.operations.cas > 0.0,
+        match self.load.preload {
+            PreloadName::Auto => self.read_share() + self.load.cas > 0.0,
             PreloadName::On => true,
             PreloadName::Off => false,
         }
     }
 
-    /// Returns `load.preload_limit` in bytes, if it is set.
-    pub(crate) fn preload_limit(&self) -> Option<usize> {
-        self.operations.preload_limit
-    }
-
     /// Returns the number of keys that are written before the load begins: the first ones. A system gets all, or fails.
     pub fn preloaded_keys(&self) -> u64 {
-        let fit = (self.preload_limit().unwrap_or(MAX_PRELOAD_BYTES) / self.bytes_per_preloaded_key()) as u64;
+        let fit = (self.load.preload_limit.unwrap_or(MAX_PRELOAD_BYTES) / self.bytes_per_preloaded_key()) as u64;
         match () {
             () if !self.preloads() => 0,
             () if !self.cluster.protocol.info().preloads_replicas => self.load.keys.count(),
@@ -110,7 +100,7 @@ pub(in crate::spec) fn conflict(point: &Point) -> Option<Conflict> {
             let message = format!("{swapper} with a {PAYLOAD} below 8B: a value's first 8 bytes are its version");
             refused([&PAYLOAD, swapper], message, "make each value at least \"8B\"")
         }
-        () if point.operations.payloads.is_some() && !has_values => {
+        () if point.load.payloads.is_some() && !has_values => {
             let message =
                 format!("a mix in {PAYLOAD} with {MACHINE} \"{}\", which has no values", point.cluster.machine);
             refused([&PAYLOAD, &MACHINE], message, "leave it out")
@@ -122,14 +112,14 @@ pub(in crate::spec) fn conflict(point: &Point) -> Option<Conflict> {
 /// Refuses a rule for conflicts if no point has a read-modify-write, and a limit of preloading if none preloads.
 pub(in crate::spec) fn idle<'a>(points: &(impl Iterator<Item = &'a Point> + Clone)) -> Option<Conflict> {
     let any = |test: fn(&Point) -> bool| points.clone().any(test);
-    if any(|point| is_set(point, &ON_CONFLICT)) && !any(|point| point.operations.rmw > 0.0) {
+    if any(|point| is_set(point, &ON_CONFLICT)) && !any(|point| point.load.rmw > 0.0) {
         return Some(Conflict {
             keys: [&ON_CONFLICT, &RMW],
             message: format!("{ON_CONFLICT} does nothing without read-modify-writes"),
             help: format!("leave it out, or set {RMW} to more than 0"),
         });
     }
-    (any(|point| point.preload_limit().is_some()) && !any(Point::preloads)).then(|| Conflict {
+    (any(|point| point.load.preload_limit.is_some()) && !any(Point::preloads)).then(|| Conflict {
         keys: [&PRELOAD_LIMIT, &PRELOAD],
         message: format!("{PRELOAD_LIMIT} does nothing where no keys are preloaded"),
         help: format!("leave it out, or set {PRELOAD} to \"{}\"", PreloadName::On),

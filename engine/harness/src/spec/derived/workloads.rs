@@ -22,7 +22,7 @@ pub(in crate::spec) fn decide(draft: &mut Draft, key: &Key) -> bool {
     let [reads, _, inserts, rmw] = workload.shares();
     let value = match () {
         () if is(&PAYLOAD) => Value::Size(workload.record_bytes()),
-        () if is(&KEYS) => Value::of_keys(workload.keys()),
+        () if is(&KEYS) => Value::Keys(workload.keys()),
         () if is(&READS) => Value::Number(reads),
         () if is(&INSERTS) => Value::Number(inserts),
         () if is(&RMW) => Value::Number(rmw),

@@ -4,16 +4,14 @@ use std::fmt;
 use std::ops::Range;
 use std::time::Duration;
 
-use quorumbench_node::relays::Topology;
 use serde_json::{Value as Json, json};
 
 use crate::released::Applies;
 use crate::spec::keys::condition::{Allows, Condition, when};
-use crate::spec::keys::value::{AUTO, Kind, Value};
+use crate::spec::keys::value::{Kind, Value};
 use crate::spec::parsing::error::{Complaint, Source, SpecError};
 use crate::spec::settings::names::ProtocolName;
 use crate::spec::settings::point::{Point, Run, blank};
-use crate::spec::settings::regions::MAX_PLACES;
 
 /// A key of the config.
 #[derive(Debug)]
@@ -53,34 +51,10 @@ pub struct Key {
     pub(crate) is_of_streams: bool,
     /// Overrides the rule for its section: true for a condition that users are given, false for a setting that they choose.
     pub(crate) is_given: Option<bool>,
-    pub(crate) syntax: Syntax,
     pub(crate) condition: Option<Condition>,
     /// Stores a value in the field that the engine reads.
     pub(crate) apply: fn(&mut Draft, &Value),
 }
-
-/// Values that a key takes and [`Kind`], which is released, has no variant for. They are stored as a [`Value::Label`].
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Syntax {
-    /// Only those of its kind.
-    Plain,
-    /// Also percentiles of a duration, or a file of fio with them.
-    SyncTimes,
-    /// `auto` or regions in an order, whose list is one value.
-    Places,
-    /// Also a mix of sizes.
-    Payloads,
-    /// `off` or a workload of YCSB, by its name or file.
-    Ycsb,
-    /// `off` or a topology of relays.
-    Relays,
-    /// Any word, which stays as it is written. It is a value of the key's kind only if that is written the same.
-    Verbatim,
-}
-
-/// The most bytes of a [`Syntax::Verbatim`] word, and its characters besides letters and digits.
-pub(in crate::spec) const MAX_WORD: usize = 128;
-pub(in crate::spec) const WORD_SIGNS: &str = "-_.+:/@";
 
 impl Key {
     /// Returns the name with its section: `batch.commands`.
@@ -121,26 +95,6 @@ impl Key {
         if self.takes_words {
             return "`auto` or a list of words, without quotes or backslashes".into();
         }
-        match self.syntax {
-            Syntax::Plain => {}
-            Syntax::Verbatim => return format!("a word of 1 to {MAX_WORD} letters, digits and `{WORD_SIGNS}`"),
-            Syntax::SyncTimes => {
-                return format!("{}, percentiles such as `p50 1ms, p99 8ms`, or a file of fio's output", self.kind);
-            }
-            Syntax::Places => return format!("`auto` or up to {MAX_PLACES} regions, as a list or as `a+a+b`"),
-            Syntax::Payloads => return format!("{}, or a mix such as `99% 200B + 1% 1MB`", self.kind),
-            Syntax::Relays => {
-                return format!(
-                    "`off`, `tree:F`, `chain`, `thrifty`, `rotating:F` or `regions`, with a fan-out F from 1 to {}",
-                    Topology::MAX_FAN_OUT
-                );
-            }
-            Syntax::Ycsb => {
-                return "`off`, `workloada` to `workloadd`, `workloadf` or a file's path; properties such as \
-                        `recordcount=100000` may follow"
-                    .into();
-            }
-        }
         let several = if self.takes_several_nodes() { "; or a list of ids, or a region" } else { "" };
         let auto = if self.takes_auto { "`auto` or " } else { "" };
         format!("{auto}{}{several}", self.values())
@@ -149,7 +103,7 @@ impl Key {
     /// Returns a list of its values as a config has it. Regions and words stand in lists of their own, or they would read back as
     /// one value.
     pub(in crate::spec) fn list_json(&self, values: &[Value]) -> Vec<Json> {
-        let is_nested = (self.syntax == Syntax::Places || self.takes_words) && values.len() > 1;
+        let is_nested = (self.kind == Kind::Places || self.takes_words) && values.len() > 1;
         values.iter().map(|value| if is_nested { json!([value.to_json()]) } else { value.to_json() }).collect()
     }
 
@@ -219,10 +173,6 @@ impl Key {
         Self { takes_auto: true, lists_auto: true, ..self }
     }
 
-    pub(in crate::spec) const fn written_as(self, syntax: Syntax) -> Self {
-        Self { syntax, ..self }
-    }
-
     pub(in crate::spec) const fn required(self) -> Self {
         Self { default: None, ..self }
     }
@@ -286,7 +236,6 @@ pub(crate) const fn key(name: &'static str, kind: Kind, default: &'static str) -
         needs_commands: true,
         is_of_streams: false,
         is_given: None,
-        syntax: Syntax::Plain,
         condition: None,
         apply: |_, _| (),
     }
@@ -295,16 +244,6 @@ pub(crate) const fn key(name: &'static str, kind: Kind, default: &'static str) -
 /// Creates a key that may have a list of values.
 pub(crate) const fn axis(name: &'static str, kind: Kind, default: &'static str) -> Key {
     Key { axis: true, ..key(name, kind, default) }
-}
-
-/// Creates a key that takes a duration, or a spread of them.
-pub(in crate::spec) const fn sync_times(name: &'static str, kind: Kind, default: &'static str) -> Key {
-    Key { syntax: Syntax::SyncTimes, ..key(name, kind, default) }
-}
-
-/// Creates an axis that places nodes in regions.
-pub(in crate::spec) const fn places(name: &'static str) -> Key {
-    Key { syntax: Syntax::Places, ..axis(name, Kind::Folder, AUTO) }
 }
 
 pub(crate) const fn count(min: u64, max: u64) -> Kind {

@@ -31,8 +31,8 @@ use crate::spec::keys::conditions::{
     WITH_TCP, WITH_TRIALS, WITH_URING, WITH_VIRTUAL_LINKS, WITH_VIRTUAL_TIME,
 };
 use crate::spec::keys::key::{
-    BATCH_BYTES, BATCH_COMMANDS, DAY, HOUR, Key, MAX_ROUNDS, MAX_SLOTS, MIN_ROUNDS, MINUTE, SECOND, Syntax, axis,
-    count, duration, key, places, size, sync_times, table,
+    BATCH_BYTES, BATCH_COMMANDS, DAY, HOUR, Key, MAX_ROUNDS, MAX_SLOTS, MIN_ROUNDS, MINUTE, SECOND, axis, count,
+    duration, key, size, table,
 };
 use crate::spec::keys::own_keys::own_key;
 use crate::spec::keys::value::{AUTO, Kind, Value};
@@ -40,9 +40,9 @@ use crate::spec::settings::byzantine::ByzantineName;
 use crate::spec::settings::implementation::{FormedBy, NoticeName, OnDisconnect};
 use crate::spec::settings::names::{
     ArrivalName, Cipher, CounterName, Durability, Emulation, EntryName, JitterDistribution, MachineName, Mover, Pin,
-    Placement, ProtocolName, QuicCongestion, QuicStreams, ReadsMode, SnapshotBasis, TCP, TRANSPORTS, ThreadsName, Wait,
+    Placement, PreloadName, ProtocolName, QuicCongestion, QuicStreams, ReadsMode, SnapshotBasis, TCP, TRANSPORTS,
+    ThreadsName, Wait,
 };
-use crate::spec::settings::operations::PreloadName;
 use crate::spec::settings::point::{Arrival, MAX_HOSTS, Point};
 use crate::spec::settings::shedding::{OnRejection, Policy};
 
@@ -208,7 +208,7 @@ table! {
         BYZANTINE = Key { usual_name: Some("byzantine"), ..axis("liar", Kind::Choice(ByzantineName::CHOICES), "none") }
             .given().only(WITH_BYZANTINE).of_family();
         /// the routes on which followers pass the leader's frames on, so that it sends fewer copies
-        RELAYS = axis("relays", Kind::Label { max: 16 }, "off").written_as(Syntax::Relays).only(WITH_RELAYS).of_family();
+        RELAYS = axis("relays", Kind::Relays, "off").only(WITH_RELAYS).of_family();
     }
     "batch" {
         /// most commands per batch, which fills one log slot
@@ -237,33 +237,30 @@ table! {
         /// client threads
         CLIENTS = axis("clients", count(1, 64), "1") => load.clients;
         /// a workload of YCSB, which decides the payload, the keys and the share of each operation
-        YCSB = axis("ycsb", Kind::Folder, "off").written_as(Syntax::Ycsb).only(WITH_KV)
-            .applied_by(|to, value| to.point.operations.is_ycsb = *value != Value::Off);
+        YCSB = axis("ycsb", Kind::Ycsb, "off").only(WITH_KV)
+            .applied_by(|to, value| to.point.load.is_ycsb = *value != Value::Off);
         /// bytes of a command's value
-        PAYLOAD = axis("payload", size(0, BATCH_BYTES), "16B").written_as(Syntax::Payloads).applied_by(|to, value| {
+        PAYLOAD = axis("payload", Kind::Payloads { max: BATCH_BYTES }, "16B").applied_by(|to, value| {
             let mix: Payloads = value.get();
             to.point.load.payload = mix.largest();
-            to.point.operations.payloads = Some(mix).filter(|mix| !mix.is_constant());
+            to.point.load.payloads = Some(mix).filter(|mix| !mix.is_constant());
         });
         /// the share of commands that read
         READS = axis("reads", SHARE, "0.0").only(WITH_KV) => load.reads;
         /// the share of commands that write a new key
-        INSERTS = axis("inserts", SHARE, "0.0").only(WITH_KV) => operations.inserts;
+        INSERTS = axis("inserts", SHARE, "0.0").only(WITH_KV) => load.inserts;
         /// the share of compare-and-swaps: writes on the condition that the key is as their client last saw it
-        CAS = axis("cas", SHARE, "0.0").only(WITH_KV) => operations.cas;
+        CAS = axis("cas", SHARE, "0.0").only(WITH_KV) => load.cas;
         /// the share of read-modify-writes: a read, and then a compare-and-swap of what it found
-        RMW = axis("rmw", SHARE, "0.0").only(WITH_KV) => operations.rmw;
+        RMW = axis("rmw", SHARE, "0.0").only(WITH_KV) => load.rmw;
         /// what a read-modify-write does if its key has changed since the read
-        ON_CONFLICT = axis("on_conflict", Kind::Choice(OnConflict::CHOICES), "auto").chosen().only(WITH_KV) => operations.on_conflict;
+        ON_CONFLICT = axis("on_conflict", Kind::Choice(OnConflict::CHOICES), "auto").chosen().only(WITH_KV) => load.on_conflict;
         /// the keys that commands touch
-        KEYS = axis("keys", Kind::Keys, "uniform:1e6").only(WITH_KV).applied_by(|to, value| {
-            to.point.operations.keys = value.get();
-            to.point.load.keys = to.point.operations.keys.nearest();
-        });
+        KEYS = axis("keys", Kind::Keys, "uniform:1e6").only(WITH_KV) => load.keys;
         /// whether all keys are written before the warm-up
-        PRELOAD = axis("preload", Kind::Choice(PreloadName::CHOICES), "auto").only(WITH_KV) => operations.preload;
+        PRELOAD = axis("preload", Kind::Choice(PreloadName::CHOICES), "auto").only(WITH_KV) => load.preload;
         /// most bytes that preloading may take in all replicas together; auto for 4 GiB, and for less in a system
-        PRELOAD_LIMIT = key("preload_limit", size(1, 1 << 50), "auto").or_auto().only(WITH_KV) => operations.preload_limit;
+        PRELOAD_LIMIT = key("preload_limit", size(1, 1 << 50), "auto").or_auto().only(WITH_KV) => load.preload_limit;
         /// time without a response after which a client sends a command again
         RESEND = axis("resend", duration(Duration::from_millis(1), HOUR), "1s").chosen() => load.resend;
         /// time after which a command times out, and its user sees an error; 0us for never
@@ -432,13 +429,13 @@ table! {
         ROUND_TRIPS = axis("round_trips", Kind::Regions, "off")
             .only(WITH_NODE_LINKS).without_commands() => network.round_trips;
         /// the regions of the replicas or nodes, round robin; auto for those of round_trips
-        REGIONS = places("regions").chosen().only(WITH_REGIONS).without_commands().applied_by(|to, value| {
+        REGIONS = axis("regions", Kind::Places, AUTO).chosen().only(WITH_REGIONS).without_commands().applied_by(|to, value| {
             if let (Some(regions), Value::Label(names)) = (&mut to.point.network.round_trips, value) {
                 regions.place_replicas(names);
             }
         });
         /// the regions of the clients, round robin; all for each that has a replica, auto for that of replica 0
-        CLIENT_REGIONS = places("client_regions").only(WITH_REGIONS).applied_by(|to, value| {
+        CLIENT_REGIONS = axis("client_regions", Kind::Places, AUTO).only(WITH_REGIONS).applied_by(|to, value| {
             let replicas = to.point.servers();
             if let (Some(regions), Value::Label(names)) = (&mut to.point.network.round_trips, value) {
                 regions.place_clients(names, replicas);
@@ -461,7 +458,7 @@ table! {
         /// simulated CPU time for each command that a replica applies or reads
         COMMAND = axis("command", duration(Duration::ZERO, SECOND), "0s").only(WITH_VIRTUAL_TIME).of_family();
         /// simulated time of a disk's sync; one runs at a time, and waiting writes share the next; 0us for none
-        SYNC = Key { axis: true, ..sync_times("sync", duration(Duration::ZERO, MINUTE), "0us") }.only(WITH_VIRTUAL_TIME)
+        SYNC = axis("sync", Kind::SyncTimes { max: MINUTE }, "0us").only(WITH_VIRTUAL_TIME)
             .applied_by(|to, value| {
                 let times: SyncTimes = value.get();
                 to.point.cost.sync = times.median();

@@ -7,8 +7,8 @@ use toml::de::DeValue;
 use crate::registry::{OwnSetting, SettingForm};
 use crate::released::Applies;
 use crate::spec::keys::conditions::WITH_COMMANDS;
-use crate::spec::keys::key::{DAY, Key, MAX_WORD, Syntax, axis, count, duration, size};
-use crate::spec::keys::value::{EXACT, Kind, Value};
+use crate::spec::keys::key::{DAY, Key, axis, count, duration, size};
+use crate::spec::keys::value::{EXACT, Kind, MAX_WORD, Value};
 use crate::spec::parsing::scalar::{is_verbatim_word, scalar};
 
 /// Returns the key of a protocol's setting. If its name is not free, its coordinate begins with the protocol's name.
@@ -20,11 +20,14 @@ pub(in crate::spec) fn own_key(protocol: &'static str, setting: &OwnSetting, is_
         }
         SettingForm::Paths | SettingForm::Path | SettingForm::Words | SettingForm::WordLists => Kind::Folder,
     };
-    // Members get a size as a number of bytes.
-    let is_verbatim = unquoted(default).is_some() && !matches!(kind, Kind::Size { .. });
+    let kind = match kind {
+        Kind::Label { .. } if unquoted(default).is_some() => Kind::Word,
+        Kind::Duration { .. } if unquoted(default).is_some() => Kind::WordOrDuration,
+        // Members get a size as a number of bytes.
+        _ => kind,
+    };
     let default = unquoted(default).unwrap_or(default);
     Key {
-        syntax: if is_verbatim { Syntax::Verbatim } else { Syntax::Plain },
         section: protocol,
         coordinate: if is_free { name } else { format!("{protocol}_{name}").leak() },
         applies: Applies::Ordered,

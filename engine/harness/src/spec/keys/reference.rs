@@ -3,7 +3,7 @@
 use std::fmt::Write as _;
 
 use crate::spec::keys::condition::Rule;
-use crate::spec::keys::key::{Key, Syntax};
+use crate::spec::keys::key::Key;
 use crate::spec::keys::value::{Kind, Value};
 use crate::spec::parsing::document::{LISTS, own_name, unknown_key};
 use crate::spec::settings::names::ProtocolName;
@@ -148,7 +148,7 @@ fn values(key: &Key) -> String {
         _ if key.default == Some("") => "a list of names".into(),
         Kind::Choice(_) if key.axis => "one of the names, or a list".into(),
         Kind::Choice(_) => "one of the names".into(),
-        _ if key.syntax == Syntax::Places || key.takes_words && key.axis => {
+        _ if key.kind == Kind::Places || key.takes_words && key.axis => {
             format!("{}, or a list of such lists", key.expects())
         }
         _ if key.axis => format!("{}, or a list", key.expects()),

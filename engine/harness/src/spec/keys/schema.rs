@@ -4,7 +4,7 @@ use serde_json::{Map, Value as Json, json};
 
 use crate::figures::Figure;
 use crate::sorting::InsertAll;
-use crate::spec::keys::key::{Key, Syntax};
+use crate::spec::keys::key::Key;
 use crate::spec::keys::value::{AUTO, Kind};
 use crate::spec::keys::{self, point_keys};
 use crate::spec::parsing::document::{ALIASES, LISTS};
@@ -56,18 +56,7 @@ fn property(key: &Key) -> Json {
     let ids = json!({"type": "array", "minItems": 1, "items": {"type": "integer", "minimum": 0}});
     let several = json!({"anyOf": [scalar(key.values()), {"type": "string"}, ids]});
     let scalar = if key.takes_several_nodes() { several } else { scalar(key.values()) };
-    let scalar = if key.syntax == Syntax::SyncTimes {
-        json!({"anyOf": [{"type": ["string", "object"]}, {"const": 0}]})
-    } else if key.syntax == Syntax::Relays {
-        json!({"type": "string", "pattern": "^(off|chain|thrifty|regions|(tree|rotating):[0-9]+)$"})
-    } else if key.syntax == Syntax::Verbatim {
-        json!({"type": "string"})
-    } else if key.syntax == Syntax::Payloads {
-        json!({"anyOf": [scalar, {"type": "string", "pattern": "%"}]})
-    } else {
-        scalar
-    };
-    let scalar = if key.takes_words || key.syntax == Syntax::Places {
+    let scalar = if key.takes_words || key.kind == Kind::Places {
         json!({"type": ["string", "array"], "items": scalar})
     } else {
         scalar
@@ -111,6 +100,15 @@ fn scalar(kind: Kind) -> Json {
         Kind::Leader => json!({"anyOf": [{"type": "string"}, {"type": "integer", "minimum": 0}]}),
         Kind::Switch => json!({"type": "boolean"}),
         Kind::Keys => json!({"type": "string", "pattern": "^(uniform|zipf|latest|hotspot|scrambled):"}),
-        Kind::Address | Kind::Regions | Kind::Folder => json!({"type": "string"}),
+        Kind::SyncTimes { .. } => json!({"anyOf": [{"type": ["string", "object"]}, {"const": 0}]}),
+        Kind::Payloads { .. } => json!({"anyOf": [scalar(kind.plain()), {"type": "string", "pattern": "%"}]}),
+        Kind::Relays => json!({"type": "string", "pattern": "^(off|chain|thrifty|regions|(tree|rotating):[0-9]+)$"}),
+        Kind::Address
+        | Kind::Regions
+        | Kind::Folder
+        | Kind::Places
+        | Kind::Ycsb
+        | Kind::Word
+        | Kind::WordOrDuration => json!({"type": "string"}),
     }
 }

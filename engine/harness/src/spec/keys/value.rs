@@ -8,12 +8,13 @@ use std::time::Duration;
 
 use quorumbench_node::relays::Topology;
 use quorumbench_node::settings::units::{duration_text, limit_text, size_text};
-use quorumbench_node::settings::{KeyPattern, Keys, Payloads, SyncTimes};
+use quorumbench_node::settings::{Keys, Payloads, SyncTimes};
 use quorumbench_protocols::Setting;
 use quorumbench_protocols::names::Choice;
 use serde_json::Value as Json;
 
-use crate::spec::settings::regions::Regions;
+use crate::spec::keys::key::DAY;
+use crate::spec::settings::regions::{MAX_PLACES, Regions};
 
 /// Type and range of a key's values. Its text completes "must be ...".
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -86,6 +87,45 @@ pub enum Kind {
     Target(&'static [&'static str]),
     /// A replica's id, the name of a region, or `auto`.
     Leader,
+    /// A duration, percentiles of one, or a file of fio with them.
+    SyncTimes {
+        /// The maximum of a single duration.
+        max: Duration,
+    },
+    /// A size, or a mix of sizes.
+    Payloads {
+        /// The most, in bytes.
+        max: u64,
+    },
+    /// `auto`, or regions in an order, whose list is one value.
+    Places,
+    /// `off`, or a workload of YCSB by its name or file.
+    Ycsb,
+    /// `off`, or a topology of relays.
+    Relays,
+    /// Any word, which stays as it is written.
+    Word,
+    /// Likewise, but the shortest form of a duration counts as that duration.
+    WordOrDuration,
+}
+
+impl Kind {
+    /// Returns the kind of a single amount or name among the values, such as a size for [`Self::Payloads`].
+    #[must_use]
+    pub const fn plain(self) -> Self {
+        match self {
+            Self::SyncTimes { max } => Self::Duration { min: Duration::ZERO, max },
+            Self::Payloads { max } => Self::Size { min: 0, max },
+            Self::Word => Self::Label { max: MAX_WORD },
+            Self::WordOrDuration => Self::Duration { min: Duration::ZERO, max: DAY },
+            _ => self,
+        }
+    }
+
+    /// Returns whether a value keeps its spelling.
+    pub(in crate::spec) const fn is_verbatim(self) -> bool {
+        matches!(self, Self::Word | Self::WordOrDuration)
+    }
 }
 
 impl fmt::Display for Kind {
@@ -121,6 +161,24 @@ impl fmt::Display for Kind {
             }
             Self::Target(names) => write!(f, "one of {} or a replica's id", names.join(", ")),
             Self::Leader => write!(f, "`auto`, a replica's id or the name of a region"),
+            Self::SyncTimes { .. } => {
+                write!(f, "{}, percentiles such as `p50 1ms, p99 8ms`, or a file of fio's output", self.plain())
+            }
+            Self::Payloads { .. } => write!(f, "{}, or a mix such as `99% 200B + 1% 1MB`", self.plain()),
+            Self::Places => write!(f, "`auto` or up to {MAX_PLACES} regions, as a list or as `a+a+b`"),
+            Self::Ycsb => write!(
+                f,
+                "`off`, `workloada` to `workloadd`, `workloadf` or a file's path; properties such as \
+                 `recordcount=100000` may follow"
+            ),
+            Self::Relays => write!(
+                f,
+                "`off`, `tree:F`, `chain`, `thrifty`, `rotating:F` or `regions`, with a fan-out F from 1 to {}",
+                Topology::MAX_FAN_OUT
+            ),
+            Self::Word | Self::WordOrDuration => {
+                write!(f, "a word of 1 to {MAX_WORD} letters, digits and `{WORD_SIGNS}`")
+            }
         }
     }
 }
@@ -129,8 +187,8 @@ impl fmt::Display for Kind {
 #[derive(Clone, Debug, PartialEq)]
 pub enum Value {
     /// A [`Kind::Label`], the region's name of a [`Kind::Leader`], a fault's [`Kind::Target`] of several nodes, the
-    /// percentiles of a disk's syncs, the regions of nodes, a mix of payloads, a workload of YCSB, a topology of
-    /// relays, or a distribution that [`Keys`] lacks.
+    /// percentiles of a disk's syncs, the regions of nodes, a mix of payloads, a workload of YCSB, or a topology
+    /// of relays.
     Label(String),
     /// A name from a [`Kind::Choice`] or [`Kind::Target`].
     Choice(&'static str),
@@ -206,10 +264,6 @@ impl Value {
         }
     }
 
-    pub(in crate::spec) fn of_keys(pattern: KeyPattern) -> Self {
-        if let KeyPattern::Plain(keys) = pattern { Self::Keys(keys) } else { Self::Label(pattern.to_string()) }
-    }
-
     pub(in crate::spec) fn of_payloads(mix: &Payloads) -> Self {
         if mix.is_constant() { Self::Size(mix.largest() as u64) } else { Self::Label(mix.to_string()) }
     }
@@ -268,7 +322,7 @@ from_value! {
     String: Value::Label(text) => text.clone();
     PathBuf: Value::Folder(path) => path.into();
     IpAddr: Value::Address(address) => *address;
-    KeyPattern: value @ (Value::Keys(_) | Value::Label(_)) => Self::parse(&value.to_string()).ok()?;
+    Keys: Value::Keys(keys) => *keys;
     Topology: Value::Label(text) => Self::parse(text)?;
     Regions: Value::Regions(regions) => regions.clone();
 }
@@ -308,6 +362,10 @@ pub(in crate::spec) const UNLIMITED: &str = "unlimited";
 
 /// The value that leaves a [`Kind::Folder`] or [`Kind::Leader`] to the program.
 pub const AUTO: &str = "auto";
+
+/// The most bytes of a [`Kind::Word`], and its characters besides letters and digits.
+pub(in crate::spec) const MAX_WORD: usize = 128;
+pub(in crate::spec) const WORD_SIGNS: &str = "-_.+:/@";
 
 /// Longest path, in bytes.
 pub(in crate::spec) const MAX_PATH: usize = 1024;

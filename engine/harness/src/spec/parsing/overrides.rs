@@ -12,7 +12,7 @@ use std::path::Path;
 use quorumbench_node::settings::quoting::brief;
 use toml::de::DeValue;
 
-use crate::spec::keys::key::{Key, Syntax};
+use crate::spec::keys::key::Key;
 use crate::spec::keys::value::{AUTO, Kind, Value};
 use crate::spec::parsing::document::{keys_of, syntax, unknown_key};
 use crate::spec::parsing::error::{Complaint, Source, SpecError};
@@ -123,7 +123,7 @@ fn bare_words(text: &str) -> DeValue<'_> {
 
 /// Returns whether the commas of a text are part of one value. Those of a program's path are, if it exists.
 fn has_own_commas(key: &Key, text: &str) -> bool {
-    let may_have_commas = matches!(key.kind, Kind::Folder | Kind::Regions) && key.syntax == Syntax::Plain;
+    let may_have_commas = matches!(key.kind, Kind::Folder | Kind::Regions);
     may_have_commas && (!key.is_own || key.takes_words || Path::new(text).exists())
 }
 

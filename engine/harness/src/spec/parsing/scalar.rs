@@ -9,13 +9,15 @@ use std::time::Duration;
 use quorumbench_node::relays::Topology;
 use quorumbench_node::settings::quoting::brief;
 use quorumbench_node::settings::units::{self, BadAmount, Unit};
-use quorumbench_node::settings::{KeyPattern, Payloads, SyncTimes};
+use quorumbench_node::settings::{Keys, Payloads, SyncTimes};
 use quorumbench_protocols::PeerSet;
 use quorumbench_protocols::names::Choice;
 use toml::de::{DeArray, DeValue};
 
-use crate::spec::keys::key::{Key, MAX_WORD, Syntax, WORD_SIGNS};
-use crate::spec::keys::value::{AUTO, EXACT, FromValue, Kind, MAJORITY, MAX_PATH, OFF, UNLIMITED, Value};
+use crate::spec::keys::key::Key;
+use crate::spec::keys::value::{
+    AUTO, EXACT, FromValue, Kind, MAJORITY, MAX_PATH, MAX_WORD, OFF, UNLIMITED, Value, WORD_SIGNS,
+};
 use crate::spec::parsing::error::{Complaint, nearest};
 use crate::spec::parsing::ycsb::YcsbWorkload;
 use crate::spec::settings::point::Point;
@@ -25,7 +27,7 @@ impl Key {
     /// Returns the default; `None` for a required key.
     pub fn default_value(&self) -> Option<Value> {
         let text = self.default?;
-        let written = if self.syntax == Syntax::Verbatim { DeValue::String(text.into()) } else { scalar(text) };
+        let written = if self.kind.is_verbatim() { DeValue::String(text.into()) } else { scalar(text) };
         Some(Value::read(&written, self).expect("the table's defaults are in range"))
     }
 }
@@ -46,40 +48,38 @@ pub(in crate::spec) const ALIASES: [(&str, &str); 2] = [("isolate", "partition")
 impl Value {
     /// Parses a written value of `key`. The complaint continues a sentence that begins with the key.
     pub(in crate::spec) fn read(written: &DeValue<'_>, key: &Key) -> Result<Self, Complaint> {
-        if let Some(parsed) = Self::of_syntax(written, key) {
+        if let Some(parsed) = Self::of_notation(written, key) {
             return parsed;
         }
         match written {
             DeValue::String(text) if key.takes_auto && is_word(text, AUTO) => Ok(Self::Auto),
-            _ => Self::of_kind(written, key)?.ok_or_else(|| refused(written, key)),
+            _ => Self::of_plain(written, key)?.ok_or_else(|| refused(written, key)),
         }
     }
 
-    /// Parses a value that is written in the key's own syntax; `None` if the key's kind decides.
-    fn of_syntax(written: &DeValue<'_>, key: &Key) -> Option<Result<Self, Complaint>> {
-        Some(match (key.syntax, key.values(), written) {
-            (Syntax::SyncTimes, ..) => SyncTimes::parse(&percentiles(written)?)
+    /// Parses a value that has a notation of its own, such as a mix of sizes; `None` for a plain one.
+    fn of_notation(written: &DeValue<'_>, key: &Key) -> Option<Result<Self, Complaint>> {
+        Some(match (key.kind, written) {
+            (Kind::SyncTimes { .. }, _) => SyncTimes::parse(&percentiles(written)?)
                 .map(|times| Self::Label(times.to_string()))
                 .map_err(|problem| unfit(written, key, &problem)),
-            (Syntax::Ycsb, _, DeValue::String(text)) => ycsb(text, written, key),
-            (Syntax::Payloads, Kind::Size { max, .. }, DeValue::String(text)) if text.contains('%') => {
-                Payloads::parse(text, max)
-                    .map(|mix| Self::of_payloads(&mix))
-                    .map_err(|problem| unfit(written, key, &problem))
+            (Kind::Ycsb, DeValue::String(text)) => ycsb(text, written, key),
+            (Kind::Payloads { max }, DeValue::String(text)) if text.contains('%') => Payloads::parse(text, max)
+                .map(|mix| Self::of_payloads(&mix))
+                .map_err(|problem| unfit(written, key, &problem)),
+            (Kind::Relays, _) => relays(written).ok_or_else(|| refused(written, key)),
+            (Kind::Word | Kind::WordOrDuration, DeValue::String(text)) if is_verbatim_word(text) => {
+                let plain = Self::of_plain(written, key).ok().flatten().filter(|value| value.to_string() == *text);
+                Ok(plain.unwrap_or_else(|| Self::Label(text.to_string())))
             }
-            (Syntax::Relays, ..) => relays(written).ok_or_else(|| refused(written, key)),
-            (Syntax::Verbatim, _, DeValue::String(text)) if is_verbatim_word(text) => {
-                let of_kind = Self::of_kind(written, key).ok().flatten().filter(|value| value.to_string() == *text);
-                Ok(of_kind.unwrap_or_else(|| Self::Label(text.to_string())))
-            }
-            (Syntax::Places, ..) => places(written).ok_or_else(|| refused(written, key)),
+            (Kind::Places, _) => places(written).ok_or_else(|| refused(written, key)),
             _ => return None,
         })
     }
 
-    /// Parses a value of the key's kind. `None` stands for a refusal that only says what the key expects.
-    fn of_kind(written: &DeValue<'_>, key: &Key) -> Result<Option<Self>, Complaint> {
-        Ok(match (key.values(), written) {
+    /// Parses a plain value. `None` stands for a refusal that only says what the key expects.
+    fn of_plain(written: &DeValue<'_>, key: &Key) -> Result<Option<Self>, Complaint> {
+        Ok(match (key.values().plain(), written) {
             (Kind::Choice(choices), DeValue::Boolean(is_on)) => chosen(if *is_on { "on" } else { OFF }, choices),
             (Kind::Choice(choices), DeValue::String(text)) => Some(choice(text, choices, written, key)?),
             (Kind::Label { max }, DeValue::String(text)) => label(text, max),
@@ -110,7 +110,7 @@ impl Value {
             (Kind::Folder, DeValue::Array(words)) if key.takes_words => joined_words(words),
             (Kind::Address, DeValue::String(text)) => text.parse().ok().map(Self::Address),
             (Kind::Keys, DeValue::String(text)) => {
-                Some(Self::of_keys(KeyPattern::parse(text).map_err(|problem| unfit(written, key, &problem))?))
+                Some(Self::Keys(Keys::parse(text).map_err(|problem| unfit(written, key, &problem))?))
             }
             (Kind::Regions, DeValue::String(text)) => {
                 Some(Self::Regions(Regions::parse(text).map_err(|problem| unfit(written, key, &problem))?))
@@ -344,7 +344,7 @@ fn number(written: &DeValue<'_>, max: f64) -> Option<f64> {
 
 /// Parses an amount with a unit into base units. Zero needs no unit.
 fn amount(written: &DeValue<'_>, units: &[Unit], key: &Key) -> Result<u64, Complaint> {
-    let kind = key.kind;
+    let kind = key.kind.plain();
     let found = described(written);
     let refused = || Complaint::new(format!("must be {}, not {found}", key.expects()));
     let amount = match written {
@@ -374,7 +374,7 @@ fn no_unit(written: &DeValue<'_>, units: &[Unit], key: &Key) -> Complaint {
     let found = described(written);
     let complaint = Complaint::new(format!("needs a unit, and {found} has none"));
     let default = key.default.unwrap_or_default();
-    if let Kind::Duration { .. } = key.kind {
+    if let Kind::Duration { .. } = key.kind.plain() {
         return complaint.help(format!(
             "units are {}, as in `{} = \"{default}\"`",
             units::names(units).join(", "),

@@ -9,7 +9,7 @@ use serde_json::{Map, Value as Json};
 use toml::de::{DeTable, DeValue};
 
 use crate::sorting::SharedSort;
-use crate::spec::keys::key::{Key, Syntax};
+use crate::spec::keys::key::Key;
 use crate::spec::keys::value::{AUTO, FromValue, Kind, Value};
 use crate::spec::parsing::error::{Complaint, Mistakes, Source, SpecError, nearest};
 use crate::spec::parsing::matrix::Matrix;
@@ -64,7 +64,7 @@ impl<'a> Written<'a> {
         let mut seen = HashSet::new();
         let read = |(item, at): &(DeValue<'_>, Range<usize>)| {
             // TOML would take `3.10` for a number, and `2024-01-15` for a date.
-            let is_bare_word = key.syntax == Syntax::Verbatim && !item.is_str() && !item.is_array() && !item.is_table();
+            let is_bare_word = key.kind.is_verbatim() && !item.is_str() && !item.is_array() && !item.is_table();
             let item = if is_bare_word { &DeValue::String(source.text[at.clone()].into()) } else { item };
             let value = self.value(item).map_err(|complaint| error(at, complaint))?;
             if key.takes_auto && !key.lists_auto && value == Value::Auto && items.len() > 1 {
@@ -82,11 +82,11 @@ impl<'a> Written<'a> {
 
     /// Returns the items of a list that are single regions, percentiles or shares of a mix, and so make one value.
     fn parts_of_one_value(&self) -> Option<Vec<&str>> {
-        let is_part = |text: &&str| match self.key.syntax {
-            Syntax::Plain | Syntax::Ycsb | Syntax::Relays | Syntax::Verbatim => false,
-            Syntax::Payloads => text.matches('%').count() == 1 && !text.starts_with("100"),
-            Syntax::SyncTimes => SyncTimes::is_meant(text) && !text.contains([',', ';']),
-            Syntax::Places => !text.contains([',', '+']) && ![AUTO, EVERY_REGION].contains(text),
+        let is_part = |text: &&str| match self.key.kind {
+            Kind::Payloads { .. } => text.matches('%').count() == 1 && !text.starts_with("100"),
+            Kind::SyncTimes { .. } => SyncTimes::is_meant(text) && !text.contains([',', ';']),
+            Kind::Places => !text.contains([',', '+']) && ![AUTO, EVERY_REGION].contains(text),
+            _ => false,
         };
         self.items.iter().map(|(item, _)| item.as_str().filter(is_part).filter(|_| self.list)).collect()
     }
@@ -94,9 +94,9 @@ impl<'a> Written<'a> {
     /// Parses one item. A table of round trips stays a path or a text until the config's regions are known.
     fn value(&self, item: &DeValue<'_>) -> Result<Value, Complaint> {
         let Self { key, source, .. } = self;
-        let takes_files = key.kind == Kind::Regions || key.syntax == Syntax::SyncTimes;
+        let takes_files = matches!(key.kind, Kind::Regions | Kind::SyncTimes { .. });
         let (value, text) = (Value::read(item, key), item.as_str());
-        if let Some(text) = text.filter(|_| value.is_err() && key.syntax == Syntax::Ycsb) {
+        if let Some(text) = text.filter(|_| value.is_err() && key.kind == Kind::Ycsb) {
             let (name, further) = YcsbWorkload::split(text);
             let Some(path) = files::named(name, source).filter(|_| YcsbWorkload::built_in(name).is_none()) else {
                 return value;

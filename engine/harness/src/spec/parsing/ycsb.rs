@@ -5,9 +5,9 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
+use quorumbench_node::settings::Keys;
 use quorumbench_node::settings::distribution::{EXPONENT, MAX_KEYS};
 use quorumbench_node::settings::quoting::brief;
-use quorumbench_node::settings::{KeyPattern, Keys};
 
 use crate::sorting::{InsertAll, SharedSort};
 use crate::spec::parsing::error::nearest;
@@ -161,21 +161,21 @@ impl YcsbWorkload {
         weights.map(|weight| weight / weights.iter().sum::<f64>())
     }
 
-    pub(in crate::spec) fn keys(&self) -> KeyPattern {
+    pub(in crate::spec) fn keys(&self) -> Keys {
         let count = self.number("recordcount") as u64;
         match self.0["requestdistribution"].as_str() {
             "zipfian" => {
                 // YCSB leaves room for twice the inserts that it expects.
                 let inserted = 2.0 * self.number("operationcount") * self.number("insertproportion");
-                KeyPattern::Scrambled { count, inserted: (inserted as u64).min(MAX_KEYS) }
+                Keys::Scrambled { count, inserted: (inserted as u64).min(MAX_KEYS) }
             }
-            "latest" => KeyPattern::Latest { count, exponent: EXPONENT },
-            "hotspot" => KeyPattern::Hotspot {
+            "latest" => Keys::Latest { count, exponent: EXPONENT },
+            "hotspot" => Keys::Hotspot {
                 count,
                 hot_keys: self.number("hotspotdatafraction"),
                 hot_commands: self.number("hotspotopnfraction"),
             },
-            _ => KeyPattern::Plain(Keys::Uniform { count }),
+            _ => Keys::Uniform { count },
         }
     }
 
@@ -293,12 +293,12 @@ mod tests {
 
     #[test]
     fn the_built_in_workloads_have_the_shares_of_the_paper() {
-        let zipfian = KeyPattern::Scrambled { count: 1000, inserted: 0 };
+        let zipfian = Keys::Scrambled { count: 1000, inserted: 0 };
         for (name, shares, keys) in [
             ("workloada", [0.5, 0.5, 0.0, 0.0], zipfian),
             ("B", [0.95, 0.05, 0.0, 0.0], zipfian),
             ("Workload C", [1.0, 0.0, 0.0, 0.0], zipfian),
-            ("d", [0.95, 0.0, 0.05, 0.0], KeyPattern::Latest { count: 1000, exponent: 0.99 }),
+            ("d", [0.95, 0.0, 0.05, 0.0], Keys::Latest { count: 1000, exponent: 0.99 }),
             ("workloadf", [0.5, 0.0, 0.0, 0.5], zipfian),
         ] {
             let workload = named(name).expect(name);

@@ -4,7 +4,6 @@ pub mod byzantine;
 pub(crate) mod implementation;
 pub(crate) mod names;
 pub(super) mod network;
-pub(super) mod operations;
 pub(super) mod point;
 pub(super) mod protocol;
 pub(super) mod regions;

@@ -226,6 +226,15 @@ pub(crate) fn transport_named(name: &str) -> Option<TransportName> {
     if name == TCP.name { Some(TransportName::Uring) } else { TransportName::named(name) }
 }
 
+names! {
+    /// A value of `load.preload`.
+    PreloadName {
+        Auto = "auto": "if the load reads or compares values",
+        On = "on": "always",
+        Off = "off": "never: the store begins empty",
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

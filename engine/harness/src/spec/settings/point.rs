@@ -17,10 +17,9 @@ use crate::released::spec::{Crdt, Database, Gossip, Replication, Swim, Transacti
 use crate::spec::keys::value::{FromValue, Value};
 use crate::spec::settings::names::{
     ArrivalName, Cipher, CounterName, Durability, Emulation, EntryName, MachineName, Mover, Pin, Placement,
-    ProtocolName, QuicCongestion, QuicStreams, ReadsMode, SnapshotBasis, ThreadsName, TransportName, Wait,
+    PreloadName, ProtocolName, QuicCongestion, QuicStreams, ReadsMode, SnapshotBasis, ThreadsName, TransportName, Wait,
 };
 use crate::spec::settings::network::Network;
-use crate::spec::settings::operations::Operations;
 
 /// A combination of the values that a config lists.
 ///
@@ -94,9 +93,6 @@ pub struct Point {
     /// The thresholds for snapshots that the program chose.
     #[serde(default)]
     pub(crate) auto_snapshots: AutoSnapshots,
-    /// The rest of `[load]`.
-    #[serde(default = "blank")]
-    pub(in crate::spec) operations: Operations,
     /// Only the conductor needs them.
     #[serde(skip)]
     pub(in crate::spec) faults: Vec<Fault>,
@@ -134,17 +130,17 @@ impl Point {
     }
 
     pub fn shares(&self) -> Shares {
-        Shares::new(self.load.reads, self.operations.inserts, self.operations.cas, self.operations.rmw)
+        Shares::new(self.load.reads, self.load.inserts, self.load.cas, self.load.rmw)
     }
 
     pub fn payloads(&self) -> Payloads {
-        self.operations.payloads.clone().unwrap_or_else(|| Payloads::constant(self.load.payload))
+        self.load.payloads.clone().unwrap_or_else(|| Payloads::constant(self.load.payload))
     }
 
     /// Returns the rule of a read-modify-write, with [`OnConflict::Auto`] resolved.
     pub(crate) fn on_conflict(&self) -> OnConflict {
-        match self.operations.on_conflict {
-            OnConflict::Auto if self.operations.is_ycsb => OnConflict::Overwrite,
+        match self.load.on_conflict {
+            OnConflict::Auto if self.load.is_ycsb => OnConflict::Overwrite,
             OnConflict::Auto => OnConflict::Retry,
             chosen => chosen,
         }
@@ -152,7 +148,7 @@ impl Point {
 
     /// Returns whether any write has a condition.
     pub(crate) fn swaps(&self) -> bool {
-        self.operations.cas > 0.0 || self.operations.rmw > 0.0 && self.on_conflict() != OnConflict::Overwrite
+        self.load.cas > 0.0 || self.load.rmw > 0.0 && self.on_conflict() != OnConflict::Overwrite
     }
 
     /// Returns whether a replica that is killed and restarted still knows its promises: from its log, or because a thread
@@ -341,10 +337,26 @@ pub struct Load {
     pub clients: usize,
     /// Bytes of one command's value; of a mix, the largest.
     pub payload: usize,
+    /// The mix of sizes; `None` for one size.
+    pub(in crate::spec) payloads: Option<Payloads>,
     /// Share of commands that are reads, 0 to 1.
     pub reads: f64,
-    /// Distribution of the keys that commands access, or the nearest one that has a variant.
+    /// Share of commands that write a new key.
+    pub inserts: f64,
+    /// Share of commands that are compare-and-swaps.
+    pub cas: f64,
+    /// Share of commands that are read-modify-writes.
+    pub rmw: f64,
+    /// The rule of a read-modify-write whose key has changed, as the config has it.
+    pub(in crate::spec) on_conflict: OnConflict,
+    /// Distribution of the keys that commands access.
     pub keys: Keys,
+    /// Whether the keys are written before the load begins, as the config has it.
+    pub(in crate::spec) preload: PreloadName,
+    /// Most bytes that these writes may take in all replicas; `None` for the default.
+    pub preload_limit: Option<usize>,
+    /// True if a workload of YCSB decides the operations.
+    pub(in crate::spec) is_ycsb: bool,
     /// Time without an answer after which a client resends.
     pub resend: Duration,
     /// Time from its intended send after which a command is given up; `None` for no limit.

@@ -288,7 +288,7 @@ impl Guard {
     /// Holds the preloaded keys against `load.preload_limit`, or against this machine's memory for members without a quota.
     fn admit_preload(&self) -> io::Result<()> {
         let point = &self.point;
-        let Some(bytes) = point.preload_limit().or(self.tightest().is_none().then_some(MAX_STARTED_BYTES)) else {
+        let Some(bytes) = point.load.preload_limit.or(self.tightest().is_none().then_some(MAX_STARTED_BYTES)) else {
             return Ok(());
         };
         let fit = (bytes / (point.servers() * (NODE_BYTES as usize + point.payloads().mean()))) as u64;

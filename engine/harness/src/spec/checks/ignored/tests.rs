@@ -60,7 +60,7 @@ fn settings_that_an_override_replaces_need_no_note() {
 /// Returns values of a key, as TOML, of which most are valid and not its default.
 fn other_values(key: &Key) -> Vec<String> {
     let texts = |texts: &[&str]| texts.iter().map(ToString::to_string).collect();
-    let mut values: Vec<String> = match key.values() {
+    let mut values: Vec<String> = match key.values().plain() {
         Kind::Choice(choices) => choices.iter().map(|choice| format!("'{}'", choice.name)).collect(),
         Kind::Switch => texts(&["true", "false"]),
         Kind::Count { min, .. } | Kind::Limit { min, .. } => {
@@ -73,7 +73,7 @@ fn other_values(key: &Key) -> Vec<String> {
         Kind::Keys => texts(&["'uniform:500'"]),
         Kind::Regions => texts(&["'a-b 5ms'"]),
         Kind::Address => texts(&["'127.0.0.2'"]),
-        Kind::Label { .. } | Kind::Folder => texts(&["'reno'", "'b+a'", "'workloada'", "'chain'"]),
+        _ => texts(&["'reno'", "'b+a'", "'workloada'", "'chain'"]),
     };
     values.extend(key.takes_auto.then(|| "'auto'".into()));
     values
