@@ -7,6 +7,9 @@
 use std::ffi::{c_int, c_long};
 use std::sync::Once;
 
+// This links the library, also into a program that uses another allocator.
+use mimalloc as _;
+
 /// Lets the allocator keep freed memory for longer, unless the environment sets that time.
 pub(super) fn keep_freed_memory() {
     static SET: Once = Once::new();
