@@ -1,7 +1,7 @@
 //! Measures transfers between three banks: the coordinators and the participants, without logs or a network.
 
 use criterion::{Criterion, Throughput, criterion_group, criterion_main};
-use quorumbench_protocols::commit::{Bank, Call, Coordinator, Part, Plan, Rules, Scheme, TxnId};
+use quorumbench_protocols::commit::{Bank, Call, Coordinator, Part, Plan, Rules, Scheme, Sequencing, TxnId};
 use quorumbench_protocols::{Nanos, Prng};
 
 /// Transactions that run at once.
@@ -24,7 +24,10 @@ impl Cluster {
         let mut running = Vec::new();
         for _ in 0..USERS {
             let mut commands = Vec::new();
-            running.push((Coordinator::begin(self.rules, self.draw(), Nanos::ZERO, &mut commands), commands));
+            running.push((
+                Coordinator::begin(self.rules, Sequencing::default(), self.draw(), Nanos::ZERO, &mut commands),
+                commands,
+            ));
         }
         let mut round = Vec::new();
         while running.iter().any(|(coordinator, _)| !coordinator.is_settled()) {

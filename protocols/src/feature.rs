@@ -7,8 +7,7 @@ crate::names! {
     /// With `CommitNotice`, a protocol reads `Settings::commit_notice`. With `OnDisconnect`, a follower starts an
     /// election in `Protocol::connection` if `Settings::elects_on_disconnect` is true. With `FastLinks`, the simulator
     /// skips the property *recovery under one leader*.
-    #[non_exhaustive]
-    Feature {
+        Feature {
         IndexReads = "index-reads": "the leader serves reads after a majority has confirmed its leadership",
         LeaseReads = "lease-reads": "the leader serves reads locally while it holds a lease",
         StaleReads = "stale-reads": "any replica serves reads from its own state",

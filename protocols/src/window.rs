@@ -84,11 +84,6 @@ impl Window {
     pub fn next(&self) -> Slot {
         self.next
     }
-
-    /// The last acknowledged slot.
-    pub fn acknowledged(&self) -> Slot {
-        self.acknowledged
-    }
 }
 
 #[cfg(test)]
@@ -102,7 +97,7 @@ mod tests {
         window.acknowledge(Slot(11));
         assert_eq!((window.room(), window.in_flight()), (1, 1));
         window.acknowledge(Slot(5));
-        assert_eq!(window.acknowledged(), Slot(11), "an old acknowledgement does not go back");
+        assert_eq!(window.acknowledged, Slot(11), "an old acknowledgement does not go back");
         assert_eq!(window.send(), Some(Slot(13)));
         window.acknowledge(Slot(20));
         assert_eq!((window.next(), window.in_flight()), (Slot(21), 0));

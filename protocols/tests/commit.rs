@@ -22,7 +22,7 @@ impl Cluster {
     /// Runs a transaction whose coordinator dies after `steps` commands.
     fn run(&mut self, rules: Rules, plan: Plan, steps: usize) -> Coordinator {
         let mut out = Vec::new();
-        let mut coordinator = Coordinator::begin(rules, plan, Nanos::ZERO, &mut out);
+        let mut coordinator = Coordinator::begin(rules, Sequencing::default(), plan, Nanos::ZERO, &mut out);
         self.drive(&mut coordinator, out, steps);
         coordinator.verdict().into_iter().for_each(|verdict| self.history.on_verdict(TXN, verdict));
         coordinator
@@ -75,12 +75,16 @@ fn call(number: u64, command: Command) -> Call {
 fn each_scheme_sends_the_messages_of_its_arithmetic() {
     let all = Scheme::ALL.iter().map(|&scheme| Rules::of(scheme)).chain([xa()]);
     for (rules, with_three) in all.zip([6, 14, 18, 12, 14, 10, 10, 12, 8, 20]) {
-        assert_eq!(rules.costs(3).messages(), with_three);
+        assert_eq!(rules.costs(Sequencing::default(), 3).messages(), with_three);
         for changes in [&[1][..], &[-1, 1], &[-2, 1, 1]] {
             let mut cluster = Cluster::default();
             let coordinator = cluster.run(rules, plan(changes), usize::MAX);
             assert!(coordinator.is_settled() && coordinator.verdict() == Some(Verdict::Committed));
-            assert_eq!(2 * cluster.commands.len() as u32, rules.costs(changes.len() as u32).messages(), "{rules:?}");
+            assert_eq!(
+                2 * cluster.commands.len() as u32,
+                rules.costs(Sequencing::default(), changes.len() as u32).messages(),
+                "{rules:?}"
+            );
         }
     }
 }

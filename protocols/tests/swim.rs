@@ -4,14 +4,14 @@ use bytes::Bytes;
 use quorumbench_protocols::gossip::message::Message as Addressed;
 use quorumbench_protocols::swim::Status::{Alive, Dead, Suspect};
 use quorumbench_protocols::swim::message::{self, Message};
-use quorumbench_protocols::swim::{Event, Status, Swim, SwimConfig, Update};
+use quorumbench_protocols::swim::{Event, Status, Swim, SwimConfig, SwimExtensions, Update};
 use quorumbench_protocols::{Frame, Head, Input, Nanos, NodeId, Outbox, Payload};
 
 const SECOND: u64 = 1_000_000_000;
 const PING: Message = Message::Ping { probe: 1, origin: NodeId(1) };
 
 fn node(id: NodeId, nodes: u32) -> Swim {
-    Swim::new(SwimConfig::new(id, nodes), 7)
+    Swim::new(SwimConfig::new(id, nodes), SwimExtensions::default(), 7)
 }
 
 fn step(node: &mut Swim, now: Nanos, input: Input<'_>) -> Vec<Frame> {
@@ -84,7 +84,11 @@ fn section_3_1_an_ack_of_an_earlier_period_does_not_count() {
 
 #[test]
 fn section_4_1_updates_sent_less_often_go_first_and_none_goes_for_ever() {
-    let mut node = Swim::new(SwimConfig { piggyback: 1, transmissions: 2, ..SwimConfig::new(NodeId(0), 5) }, 1);
+    let mut node = Swim::new(
+        SwimConfig { piggyback: 1, transmissions: 2, ..SwimConfig::new(NodeId(0), 5) },
+        SwimExtensions::default(),
+        1,
+    );
     let [old, new] = [2, 3].map(|member| update(member, Dead, 0));
     let sent: Vec<_> = (0..5).map(|_| tell(&mut node, &[old, new])).collect();
     assert_eq!(sent, [vec![new], vec![old], vec![new], vec![old], vec![]]);

@@ -61,7 +61,7 @@ impl Group {
 fn node(id: u32, nodes: u32, extend: impl Fn(&mut SwimExtensions)) -> Swim {
     let mut extensions = SwimExtensions::default();
     extend(&mut extensions);
-    Swim::extended(SwimConfig { suspicion: 4, ..SwimConfig::new(NodeId(id), nodes) }, extensions, id.into())
+    Swim::new(SwimConfig { suspicion: 4, ..SwimConfig::new(NodeId(id), nodes) }, extensions, id.into())
 }
 
 fn lifeguard(extensions: &mut SwimExtensions) {
@@ -113,7 +113,7 @@ fn the_nacks_of_memberlist_are_too_late_if_two_timeouts_fill_the_period() {
         lifeguard(&mut extensions);
         extensions.follows_memberlist = true;
         let config = |id| SwimConfig { ack_timeout, ..SwimConfig::new(NodeId(id), 6) };
-        let nodes = (0..6).map(|id| Swim::extended(config(id), extensions, id.into())).collect();
+        let nodes = (0..6).map(|id| Swim::new(config(id), extensions, id.into())).collect();
         let mut group = Group { nodes, ..Group::new(6, lifeguard) };
         group.is_cut = |from, to| from == 5 || to == 5;
         group.run(12);
@@ -139,7 +139,7 @@ fn memberlist_exchanges_no_list_in_its_first_interval() {
         let mut extensions = SwimExtensions::default();
         extensions.sync_interval = 30 * SECOND;
         extensions.follows_memberlist = follows_memberlist;
-        let mut node = Swim::extended(config, extensions, 1);
+        let mut node = Swim::new(config, extensions, 1);
         step(&mut node, Nanos::ZERO, Input::Timeout);
         assert!(seconds.contains(&(node.deadline().0 / SECOND)));
     }
@@ -154,7 +154,7 @@ fn section_iv_b_a_suspicion_shrinks_with_each_accuser_to_a_sixth() {
         let config = SwimConfig { first_period: Nanos(100 * SECOND), suspicion: 4, ..SwimConfig::new(NodeId(0), 10) };
         let mut extensions = SwimExtensions::default();
         lifeguard(&mut extensions);
-        let mut node = Swim::extended(config, extensions, 1);
+        let mut node = Swim::new(config, extensions, 1);
         accusers.iter().for_each(|&accuser| drop(tell(&mut node, accuser, 9, Suspect, 0)));
         let due = node.deadline();
         step(&mut node, due, Input::Timeout);
@@ -202,7 +202,7 @@ fn gossip_goes_to_distinct_members_and_only_while_there_is_news() {
     let mut extensions = SwimExtensions::default();
     extensions.gossip_interval = SECOND;
     extensions.gossip_fanout = 4;
-    let mut node = Swim::extended(config, extensions, 1);
+    let mut node = Swim::new(config, extensions, 1);
     step(&mut node, Nanos::ZERO, Input::Timeout);
     assert_eq!(node.deadline(), Nanos(50 * SECOND));
     tell(&mut node, 1, 2, Alive, 1);

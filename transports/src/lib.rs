@@ -150,7 +150,6 @@ pub trait Transport {
 
 /// A connection that has opened or closed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct ConnectionChange {
     /// The node at the other end.
     pub peer: NodeId,

@@ -8,7 +8,6 @@ use zerocopy::{FromBytes, FromZeros, IntoBytes};
 /// A reading of one connection. Counts begin when the connection opens. Those of TCP's packets wrap at 32 bits.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
-#[non_exhaustive]
 pub struct ConnectionStats {
     /// The node at the other end.
     pub peer: NodeId,

@@ -173,7 +173,7 @@ impl SimArgs {
             *coverage.lock().expect("no thread panics while it holds the lock") += reached;
             outcome
         };
-        runner::run_many_while(first, count, jobs, &go_on, run, &mut |outcome| {
+        runner::run_many(first, count, jobs, &go_on, run, &mut |outcome| {
             totals.add(&outcome);
             progress.show(&totals, count);
             last = Some(outcome);

@@ -4,7 +4,6 @@ use std::ops::AddAssign;
 
 /// Counts over the first worlds of seeds and their variants. A burst has at least two batches.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Coverage {
     /// Events in variants, which `Stats` leaves out.
     pub variant_events: u64,

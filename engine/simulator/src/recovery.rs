@@ -26,7 +26,7 @@ impl<P: CheckedProtocol> World<P> {
         {
             return None;
         }
-        let mut world = Self::of(scenario::<P>(&self.scenario), Variant::PLAIN, self.replicas[0].guest.as_ref(), None);
+        let mut world = Self::new(scenario::<P>(&self.scenario), Variant::PLAIN, self.replicas[0].guest.as_ref(), None);
         let all = PeerSet::first(world.replicas.len());
         let suffice = |nodes| match &self.referee {
             Some(referee) => referee.byzantine().is_empty() && referee.suffice(nodes),

@@ -278,7 +278,7 @@ impl<P: CheckedProtocol> Replica<P> {
         }
         let storage = if self.variant.has_disk { StorageMode::Deferred } else { StorageMode::Immediate };
         let mut node: Machinery<P> =
-            Node::with_storage(config.id, protocol, storage).in_group(config.group).with_snapshots(self.snapshots);
+            Node::new(config.id, protocol, storage).in_group(config.group).with_snapshots(self.snapshots);
         node.machine_mut().kv.mutant = config.mutant;
         node.machine_mut().counter = self.variant.only_counts.then(Null::default);
         node.batching = self.batching.clone().map(Box::new);

@@ -72,7 +72,7 @@ pub(crate) fn run_refereed<P: CheckedProtocol>(
             Some(SimCluster { replicas: 3, observers: 0, quorums: Quorums::majorities(3), ..scenario.cluster });
         scenario = Scenario::draw(seed, &overrides, &P::ABILITIES);
     }
-    let mut world = World::<P>::of(scenario.clone(), Variant::PLAIN, guest, print);
+    let mut world = World::<P>::new(scenario.clone(), Variant::PLAIN, guest, print);
     world.referee = referee;
     let violation = violation_in(&mut world, &World::run);
     let history = history::of(world.operations());
@@ -90,7 +90,7 @@ pub(crate) fn run_refereed<P: CheckedProtocol>(
         && let Some(variant) = variant
     {
         let scenario = variant.scenario(seed, overrides, &P::ABILITIES);
-        world = World::of(scenario.clone(), variant, guest, world.trace.into_print());
+        world = World::new(scenario.clone(), variant, guest, world.trace.into_print());
         violation = violation_in(&mut world, &World::run);
         // Commands without results leave nothing to explain.
         let history = if variant.only_counts { History::default() } else { history::of(world.operations()) };
@@ -126,20 +126,9 @@ fn violation_in<P: CheckedProtocol>(
 /// Runs `count` seeds from `first` on with `run_seed`, on `jobs` threads. Passes the outcomes to `each` in the order of the
 /// seeds, up to and including the first failure.
 ///
-/// Seeds share nothing, so the outcomes do not depend on the number of threads.
+/// Seeds share nothing, so the outcomes do not depend on the number of threads. No further seed starts once `go_on` returns
+/// false, but the first always runs.
 pub fn run_many(
-    first: u64,
-    count: u64,
-    jobs: usize,
-    run_seed: impl Fn(u64) -> SeedOutcome + Sync,
-    each: &mut (dyn FnMut(SeedOutcome) + Send),
-) {
-    run_many_while(first, count, jobs, &|| true, run_seed, each);
-}
-
-/// Runs seeds like [`run_many`], but starts no further seed once `go_on` returns false, so their number may vary. The first
-/// seed always runs.
-pub fn run_many_while(
     first: u64,
     count: u64,
     jobs: usize,

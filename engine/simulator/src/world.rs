@@ -112,13 +112,9 @@ pub(super) enum Event {
 }
 
 impl<P: CheckedProtocol> World<P> {
-    /// Creates a world in which nothing has happened yet. `print` receives every event.
-    pub fn new(scenario: Scenario, print: Option<Print>) -> Self {
-        Self::of(scenario, Variant::PLAIN, None, print)
-    }
-
-    /// Creates a world as [`new`](Self::new) does. A protocol from elsewhere is a `guest` with these settings.
-    pub(super) fn of(scenario: Scenario, variant: Variant, guest: Option<&Settings>, print: Option<Print>) -> Self {
+    /// Creates a world in which nothing has happened yet. A protocol from elsewhere is a `guest` with these settings. `print`
+    /// receives every event.
+    pub(super) fn new(scenario: Scenario, variant: Variant, guest: Option<&Settings>, print: Option<Print>) -> Self {
         let root = Prng::new(scenario.seed).fork(7);
         let (count, clients) = (scenario.nodes(), scenario.clients.count);
         let replica = |id: usize| Replica::new(&scenario, variant, id, guest, &root);

@@ -368,7 +368,7 @@ fn late_is_what_came_due_without_room() {
     alone.hear(0, applied(4, 1));
     assert_eq!(alone.turn(MS), [(0, 5, 1)], "on time again");
     let now = alone.now;
-    let recording = alone.client.finish(now).expect("it was started");
+    let recording = alone.client.end(now).expect("it was started").finish();
     assert_eq!((recording.tally.late, recording.tally.sent), (5, 9));
 }
 
@@ -469,7 +469,7 @@ fn after_giving_up_a_client_sends_anew_and_names_no_predecessor() {
     assert_eq!(heads, [(4, 4, None), (5, 4, Some(4))]);
     alone.hear(0, applied(2, 1));
     assert_eq!(alone.turn(1), [], "that answer comes too late");
-    let recording = alone.client.finish(alone.now).expect("it was started");
+    let recording = alone.client.end(alone.now).expect("it was started").finish();
     assert_eq!((recording.tally.sent, recording.tally.completed, recording.tally.unanswered), (20, 4, 16));
     assert_eq!(counted(&recording), 20);
 }
@@ -510,7 +510,7 @@ fn a_flood_that_was_never_sent_is_counted_and_has_its_percentiles() {
         let mut alone = Alone::started(options(1), pace);
         alone.turn(MS);
         let now = alone.now + 3 * SECOND;
-        let recording = alone.client.finish(now).expect("it was started");
+        let recording = alone.client.end(now).expect("it was started").finish();
         let intended = counted(&recording);
         assert!(intended.abs_diff(SECOND) < 200_000, "{schedule:?}: {intended}");
         assert_eq!(recording.tally.unanswered, intended);

@@ -9,7 +9,7 @@ use quorumbench_node::client::{Client, ClientOptions, Pace};
 use quorumbench_node::load::{CommandStream, Mix};
 use quorumbench_node::measure::Window;
 use quorumbench_node::replica::machine::Null;
-use quorumbench_node::replica::node::Node;
+use quorumbench_node::replica::node::{Node, StorageMode};
 use quorumbench_protocols::raft::Raft;
 use quorumbench_protocols::{Config, DeliveryKind, Nanos, NodeId, Payload, Protocol, Slot};
 use quorumbench_transports::mem::{self, Mem};
@@ -74,7 +74,7 @@ fn the_clients_bytes_are_the_followers_bytes() {
         reads: None,
         anywhere: false,
     };
-    let node = |id: u32| Node::new(NodeId(id), Raft::new(&config(id), u64::from(id)));
+    let node = |id: u32| Node::new(NodeId(id), Raft::new(&config(id), u64::from(id)), StorageMode::Immediate);
     let mut cluster = Cluster {
         nodes: (0..REPLICAS as u32).map(node).collect(),
         client: Client::new(options, CommandStream::new(Mix::Opaque { payload: 16 }, 1)),

@@ -77,7 +77,7 @@ fn run_planted(protocol: ProtocolName, seed: u64, mutant: Mutant) -> SeedOutcome
 
 fn first_to_fail(run_seed: impl Fn(u64) -> SeedOutcome + Sync) -> Option<SeedOutcome> {
     let failed = Mutex::new(None);
-    run_many(1, MAX_SEEDS, 2, run_seed, &mut |outcome| {
+    run_many(1, MAX_SEEDS, 2, &|| true, run_seed, &mut |outcome| {
         if outcome.failure.is_some() {
             *failed.lock().expect("nobody panics in here") = Some(outcome);
         }

@@ -58,7 +58,7 @@ fn a_seed_is_a_world() {
 fn raft_survives_and_every_fault_is_injected() {
     let (mut injected, mut leaders, mut commands, mut seeds) = (Injected::default(), 0, 0, Vec::new());
     let count = 200;
-    run_many(1, count, 2, |seed| run::<Raft>(seed, &ScenarioOverrides::default(), None), &mut |outcome| {
+    run_many(1, count, 2, &|| true, |seed| run::<Raft>(seed, &ScenarioOverrides::default(), None), &mut |outcome| {
         if let Some(failure) = &outcome.failure {
             panic!("{}", report::failure(&outcome, failure, ""));
         }
@@ -112,7 +112,7 @@ fn abandoned_commands_have_unknown_outcomes_and_some_take_effect() {
     for protocol in [ProtocolName::Raft, ProtocolName::MultiPaxos, ProtocolName::Zab, ProtocolName::Paxos] {
         let (mut unknown, mut happened) = (0, 0);
         let run = |seed| protocols::run(protocol, seed, &overrides, None).expect("no baseline");
-        run_many(1, 20, 2, run, &mut |outcome| {
+        run_many(1, 20, 2, &|| true, run, &mut |outcome| {
             if let Some(failure) = &outcome.failure {
                 panic!("{protocol}: {}", report::failure(&outcome, failure, ""));
             }
@@ -137,7 +137,9 @@ fn members_come_and_go() {
     let count = 60;
     let outcomes = |jobs| {
         let mut outcomes = Vec::new();
-        run_many(1, count, jobs, |seed| run::<Raft>(seed, &moving, None), &mut |outcome| outcomes.push(outcome));
+        run_many(1, count, jobs, &|| true, |seed| run::<Raft>(seed, &moving, None), &mut |outcome| {
+            outcomes.push(outcome)
+        });
         outcomes
     };
     let seen = outcomes(2);
@@ -394,7 +396,7 @@ fn every_way_to_read_survives_and_is_counted() {
     for (at, &mode) in ReadsMode::ALL.iter().enumerate() {
         let overrides = ScenarioOverrides { reads: Some(mode), ..ScenarioOverrides::default() };
         let (mut reads, mut noted) = (PerMode::default(), 0);
-        run_many(1, 60, 2, |seed| run::<Raft>(seed, &overrides, None), &mut |outcome| {
+        run_many(1, 60, 2, &|| true, |seed| run::<Raft>(seed, &overrides, None), &mut |outcome| {
             if let Some(failure) = &outcome.failure {
                 panic!("{}", report::failure(&outcome, failure, ""));
             }

@@ -46,7 +46,7 @@ impl Cluster {
         commands.iter().for_each(|command| writer.command(|chunk| command.write(chunk)));
         let store = &mut self.stores[at];
         store.inbox.push(Frame { head: Request::Submit.head(CLIENT), body: writer.finish().into() });
-        store.turn(self.now);
+        store.turn(self.now, None);
         let mut answers = store.transmits().extract_if(.., |sent| sent.head.kind >= Head::FIRST_FOREIGN_KIND);
         answers.next().map(|answer| (Request::read(&answer.head), answer.body)).expect("an answer")
     }
@@ -62,7 +62,7 @@ impl Cluster {
                     (0..copies(sent.head.from.0, to)).map(|_| Frame { head: sent.head, body: sent.body.clone() });
                 self.stores[to as usize].inbox.extend(frames);
             }
-            self.stores.iter_mut().for_each(|store| store.turn(self.now));
+            self.stores.iter_mut().for_each(|store| store.turn(self.now, None));
         }
     }
 }

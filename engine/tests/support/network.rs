@@ -8,7 +8,7 @@ use quorumbench_node::client::{Client, ClientOptions, Pace};
 use quorumbench_node::load::{CommandStream, Mix};
 use quorumbench_node::measure::{Recording, Window};
 use quorumbench_node::replica::machine::Null;
-use quorumbench_node::replica::node::Node;
+use quorumbench_node::replica::node::{Node, StorageMode};
 use quorumbench_protocols::{Config, Frame, Nanos, NodeId, Protocol, Transmit};
 
 pub const MS: u64 = 1_000_000;
@@ -57,7 +57,7 @@ impl<P: Protocol> Network<P> {
             heartbeat: Nanos(10 * MS),
             ..Config::new(NodeId(id), nodes as usize)
         };
-        let node = |id| Node::new(NodeId(id), P::new(&config(id), u64::from(id) + 1));
+        let node = |id| Node::new(NodeId(id), P::new(&config(id), u64::from(id) + 1), StorageMode::Immediate);
         Self {
             now: Nanos(0),
             client: Client::new(options, CommandStream::new(Mix::Opaque { payload: 16 }, 1)),
@@ -111,7 +111,7 @@ impl<P: Protocol> Network<P> {
         assert!(self.client.finished(self.now), "it neither gets its answers nor gives up");
         let done = self.now;
         self.run(done + SECOND / 2);
-        let recording = self.client.finish(done).expect("it was started");
+        let recording = self.client.end(done).expect("it was started").finish();
         (recording, self.nodes)
     }
 

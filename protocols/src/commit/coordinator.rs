@@ -66,17 +66,13 @@ type Commands = Vec<(Participant, Command)>;
 impl Coordinator {
     /// Begins a transaction.
     ///
+    /// `sequencing` is the order of its calls. Without locks, a transaction that only reads or has one participant is applied
+    /// at once.
+    ///
     /// # Panics
     /// If the plan has no part, or does not fit a script: that takes one access at the payer, and the same at each payee.
     #[inline]
-    pub fn begin(rules: Rules, plan: Plan, now: Nanos, out: &mut Commands) -> Self {
-        Self::begin_with(rules, Sequencing::default(), plan, now, out)
-    }
-
-    /// Begins a transaction as [`begin`](Self::begin) does, with this order of calls. Without locks, a transaction that only
-    /// reads or has one participant is applied at once.
-    #[inline]
-    pub fn begin_with(rules: Rules, sequencing: Sequencing, plan: Plan, now: Nanos, out: &mut Commands) -> Self {
+    pub fn begin(rules: Rules, sequencing: Sequencing, plan: Plan, now: Nanos, out: &mut Commands) -> Self {
         let mut this = Self::of_plan(rules, sequencing, plan, now.0);
         let is_read_only = || this.plan.parts.iter().all(|(_, part)| part.is_read_only());
         let is_plain = rules.scheme == Scheme::None || !rules.scheme.has_locks() && is_read_only();

@@ -145,7 +145,6 @@ pub struct Scope {
 /// The record of an unfinished script, with all that its replay needs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
-#[non_exhaustive]
 pub struct Row {
     /// All participants. The payer's step is the first, and the payees follow in ascending order.
     pub members: Members,
@@ -162,7 +161,6 @@ pub struct Row {
 /// The debit or the credit of a [`Row`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
-#[non_exhaustive]
 pub enum Side {
     /// The payer's part.
     Debit,

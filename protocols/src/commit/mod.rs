@@ -25,13 +25,14 @@
 //!
 //! ```
 //! use quorumbench_protocols::Nanos;
-//! use quorumbench_protocols::commit::{Bank, Call, Coordinator, Part, Plan, Rules, Scheme, TxnId, Verdict};
+//! use quorumbench_protocols::commit::{Bank, Call, Coordinator, Part, Plan, Rules, Scheme, Sequencing, TxnId, Verdict};
 //!
 //! let mut banks = [Bank::default(), Bank::default()];
 //! let txn = TxnId { owner: 0, number: 0 };
 //! let transfer = Plan { parts: vec![(0, Part::one(7, -30)), (1, Part::one(9, 30))], rolls_back: false };
 //! let mut commands = Vec::new();
-//! let mut coordinator = Coordinator::begin(Rules::of(Scheme::TwoPhase), transfer, Nanos::ZERO, &mut commands);
+//! let rules = Rules::of(Scheme::TwoPhase);
+//! let mut coordinator = Coordinator::begin(rules, Sequencing::default(), transfer, Nanos::ZERO, &mut commands);
 //! while let Some((to, command)) = commands.pop() {
 //!     let reply = banks[usize::from(to)].apply(&Call { txn, settled: 0, command });
 //!     coordinator.on_reply(to, reply, &mut commands);

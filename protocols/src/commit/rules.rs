@@ -65,7 +65,6 @@ pub struct Rules {
 
 /// The order of a transaction's calls. All coordinators of a cluster must have the same. A scheme ignores the fields of others.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
-#[non_exhaustive]
 pub struct Sequencing {
     /// The floor, two-phase commit and TCC call the branches of a transfer in turn, instead of all at once.
     pub serial: bool,
@@ -154,15 +153,10 @@ impl Rules {
         self.scheme == Scheme::TwoPhase && self.work == Work::Before
     }
 
-    /// Returns the costs of a transfer over `n` participants. Two-phase commit has the 2n + 1 records of presumed abort
-    /// (Mohan, Lindsay & Obermarck, *Transaction Management in the R\* Distributed Database Management System*, 1986,
-    /// section 3).
-    pub fn costs(self, n: u32) -> Costs {
-        self.costs_with(Sequencing::default(), n)
-    }
-
-    /// Returns the [`costs`](Self::costs) with this order of calls.
-    pub fn costs_with(self, sequencing: Sequencing, n: u32) -> Costs {
+    /// Returns the costs of a transfer over `n` participants, with this order of calls. Two-phase commit has the 2n + 1
+    /// records of presumed abort (Mohan, Lindsay & Obermarck, *Transaction Management in the R\* Distributed Database
+    /// Management System*, 1986, section 3).
+    pub fn costs(self, sequencing: Sequencing, n: u32) -> Costs {
         let Sequencing { serial, marks, handover, .. } = sequencing.within(self.scheme);
         let unlocked = Costs { questions: 0, rounds_answered: 1, rounds_settled: 1, awaited_records: n, records: n };
         let locked = Costs { rounds_settled: 2, records: 2 * n, ..unlocked };

@@ -243,11 +243,6 @@ impl<'a> Reader<'a> {
         }
     }
 
-    /// Returns whether everything was read.
-    pub const fn is_at_end(&self) -> bool {
-        self.rest.is_empty()
-    }
-
     /// Checks that everything was read.
     ///
     /// # Errors
@@ -273,7 +268,7 @@ mod tests {
             to.number(EncodedPart::Digest, number);
             let mut from = Reader::new(&to.bytes);
             assert_eq!(from.number(), Ok(number));
-            assert!(from.is_at_end() && to.size.digest == to.bytes.len() as u64);
+            assert!(from.end().is_ok() && to.size.digest == to.bytes.len() as u64);
             let cut = &to.bytes[..to.bytes.len() - 1];
             assert!(Reader::new(cut).number().is_err());
         }

@@ -73,7 +73,6 @@ pub enum Message {
 
 /// The messages with which a node finds out whether it could be elected, before it raises its ballot.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum PreVote {
     /// Asks whether the recipient would promise a new ballot.
     Request,

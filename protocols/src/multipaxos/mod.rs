@@ -42,9 +42,7 @@ use self::scout::Scout;
 use crate::burst::Burst;
 use crate::feature::Feature;
 use crate::follower_reads::{FollowerReads, IndexRequest};
-use crate::io::{
-    Config, Deliver, DeliveryKind, Input, Leadership, Outbox, Protocol, Record, Refusal, Snapshot, flush_halves,
-};
+use crate::io::{Config, Deliver, DeliveryKind, Input, Leadership, Outbox, Protocol, Record, Refusal, flush_halves};
 use crate::log::{LogSize, SlotLog};
 use crate::mutant::Mutant;
 use crate::paxos::{Accepted, Ballot};
@@ -203,11 +201,6 @@ impl MultiPaxos {
     /// The slot up to which everything is decided, and is still known to be after a crash.
     pub fn durable(&self) -> Slot {
         self.replica.journal.slot()
-    }
-
-    /// The last snapshot, taken here or received.
-    pub fn snapshot(&self) -> Option<&Snapshot> {
-        self.replica.snapshots.last()
     }
 
     #[inline(never)]

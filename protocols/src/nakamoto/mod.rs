@@ -62,7 +62,6 @@ pub struct Nakamoto {
 /// The counts of a miner. Blocks count if they were mined in the window.
 #[derive(Clone, Copy, Debug, Default, FromBytes, IntoBytes, Immutable)]
 #[repr(C)]
-#[non_exhaustive]
 pub struct NakamotoCounts {
     /// Public blocks of all branches that it has seen.
     pub blocks: u64,

@@ -47,7 +47,6 @@ pub struct Nwr {
 
 /// The sizes of the quorums, and the cure for inverted reads.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct NwrRules {
     /// W, the replicas that must have a write before it is answered.
     pub write: usize,
@@ -61,8 +60,7 @@ pub struct NwrRules {
 
 crate::names! {
     /// The way in which reads become linearizable. Both cures need R + W > N.
-    #[non_exhaustive]
-    Confirm {
+        Confirm {
         None = "none": "a read returns the latest version among its responses",
         /// Attiya, Bar-Noy & Dolev, *Sharing Memory Robustly in Message-Passing Systems*, JACM 1995, section 4.
         WriteBack = "write-back": "a read returns once its version is on as many replicas as a write needs",
@@ -84,7 +82,6 @@ pub trait LocalCopy {
 
 /// The parts of a replica that a step works on.
 #[derive(Debug)]
-#[non_exhaustive]
 pub struct NwrStep<'a, C> {
     now: Nanos,
     exchange: &'a mut DeltaExchange,

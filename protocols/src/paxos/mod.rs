@@ -31,7 +31,7 @@ use self::learner::Learner;
 use self::message::{Chosen, Message, PROMISED, Promise, Proposal, Refuse, SNAPSHOT};
 use self::proposer::Proposer;
 use crate::feature::Feature;
-use crate::io::{Config, DeliveryKind, Input, Outbox, Protocol, ReadMode, Record, Refusal, Snapshot};
+use crate::io::{Config, DeliveryKind, Input, Outbox, Protocol, ReadMode, Record, Refusal};
 use crate::journal::Journal;
 use crate::log::{LogSize, SlotLog};
 use crate::mutant::{Mutant, Switch};
@@ -119,11 +119,6 @@ impl Paxos {
     /// The slot up to which the node durably knows the chosen values.
     pub fn durable(&self) -> Slot {
         self.journal.slot()
-    }
-
-    /// The last snapshot, taken here or received.
-    pub fn snapshot(&self) -> Option<&Snapshot> {
-        self.learner.snapshots.last()
     }
 
     fn on_frame(&mut self, now: Nanos, frame: &Frame, out: &mut Outbox) -> Result<(), Malformed> {

@@ -6,7 +6,6 @@ use crate::wire::Nanos;
 /// Rules that the library memberlist, and Serf on top of it, add to the paper's. They are the same for all nodes of a group.
 /// The default has none. Intervals are in nanoseconds, and 0 means never.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct SwimExtensions {
     /// Interval at which a node sends the updates that it has to pass on, in messages of their own.
     pub gossip_interval: u64,

@@ -21,11 +21,11 @@
 //! A node is driven like one that [gossips](crate::gossip), and its frames name sender and recipient in the same way.
 //!
 //! ```
-//! use quorumbench_protocols::swim::{Status, Swim, SwimConfig};
+//! use quorumbench_protocols::swim::{Status, Swim, SwimConfig, SwimExtensions};
 //! use quorumbench_protocols::{Input, NodeId, Outbox};
 //!
 //! // Nobody answers this node: it pings, finds no third node to ask, and suspects the other at the end of the period.
-//! let mut node = Swim::new(SwimConfig::new(NodeId(0), 2), 1);
+//! let mut node = Swim::new(SwimConfig::new(NodeId(0), 2), SwimExtensions::default(), 1);
 //! for _ in 0..3 {
 //!     node.step(node.deadline(), Input::Timeout, &mut Outbox::default())?;
 //! }
@@ -162,16 +162,9 @@ impl Swim {
     /// Creates a node that holds all members to be alive. `seed` is its only source of randomness.
     ///
     /// # Panics
-    /// If `config` has fewer than two nodes, or not this one, or a timeout that is not within a period.
-    pub fn new(config: SwimConfig, seed: u64) -> Self {
-        Self::extended(config, SwimExtensions::default(), seed)
-    }
-
-    /// Creates a node like [`new`](Self::new), with further rules.
-    ///
-    /// # Panics
-    /// As [`new`](Self::new), and if all nodes are newcomers.
-    pub fn extended(config: SwimConfig, extensions: SwimExtensions, seed: u64) -> Self {
+    /// If `config` has fewer than two nodes, or not this one, or a timeout that is not within a period; or if all nodes are
+    /// newcomers.
+    pub fn new(config: SwimConfig, extensions: SwimExtensions, seed: u64) -> Self {
         let SwimConfig { id, nodes, first_period, .. } = config;
         assert!(nodes > 1 && id.0 < nodes, "SWIM needs at least two nodes, and an id below their number");
         assert!(config.ack_timeout < config.period, "`ack_timeout` must be shorter than `period`");

@@ -15,7 +15,6 @@ pub(super) const NIL: BlockId = [0; 32];
 
 /// The step of a round that a signature is for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-#[non_exhaustive]
 pub enum VoteKind {
     /// The proposer's signature of its block.
     Proposal,

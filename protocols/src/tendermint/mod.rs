@@ -100,7 +100,6 @@ pub trait Cryptography: Sized {
 /// The counts of a validator in the measured window.
 #[derive(Clone, Copy, Debug, Default, FromBytes, IntoBytes, Immutable)]
 #[repr(C)]
-#[non_exhaustive]
 pub struct TendermintCounts {
     /// Heights that it saw decided.
     pub heights: u64,

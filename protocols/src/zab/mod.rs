@@ -42,7 +42,7 @@ use self::replica::Replica;
 pub use self::zxid::Zxid;
 use crate::feature::Feature;
 use crate::io::{
-    Config, Deliver, Input, Leadership, Outbox, Protocol, ReadAnswer, ReadMode, ReadOutcome, Record, Refusal, Snapshot,
+    Config, Deliver, Input, Leadership, Outbox, Protocol, ReadAnswer, ReadMode, ReadOutcome, Record, Refusal,
     flush_halves,
 };
 use crate::log::{LogSize, SlotLog};
@@ -115,11 +115,6 @@ impl Zab {
     /// The history, without its trimmed beginning. Stamps are [`Zxid`]s.
     pub fn log(&self) -> &SlotLog {
         &self.replica.log
-    }
-
-    /// Last snapshot that this node took or received.
-    pub fn snapshot(&self) -> Option<&Snapshot> {
-        self.replica.snapshots.last()
     }
 
     #[inline(never)]

@@ -81,7 +81,7 @@ impl System for Banks {
         let (rules, sequencing) = (self.rules, self.sequencing);
         for (number, plan) in (0..).zip(std::mem::take(&mut self.plans)) {
             self.step((Role::First, TxnId { owner: 0, number }), out, |coordinator, commands| {
-                *coordinator = Some(Coordinator::begin_with(rules, sequencing, plan, Nanos::ZERO, commands));
+                *coordinator = Some(Coordinator::begin(rules, sequencing, plan, Nanos::ZERO, commands));
             });
         }
     }

@@ -140,12 +140,7 @@ impl Quic {
     ///
     /// # Errors
     /// Missing or invalid credentials, the errors of [`Options::check_chunks`], or a system error.
-    pub fn join(mesh: Mesh) -> io::Result<Self> {
-        Self::join_with_packet_threshold(mesh, options::PACKET_THRESHOLD)
-    }
-
-    /// Joins the run, and declares a packet lost only after so many later ones were acknowledged.
-    pub fn join_with_packet_threshold(mut mesh: Mesh, packet_threshold: u32) -> io::Result<Self> {
+    pub fn join(mut mesh: Mesh) -> io::Result<Self> {
         mesh.options.check_chunks()?;
         let credentials = mesh.credentials.take().ok_or_else(|| {
             io::Error::new(io::ErrorKind::InvalidInput, "over QUIC a node must have credentials of its run")
@@ -155,7 +150,7 @@ impl Quic {
         }
         let (peers, dials) = (Peers::new(&mesh), Dials::new(&mesh));
         let configs = Configs::new(&credentials, mesh.options.quic.cipher)?;
-        let tls = Tls::new(configs, options::transport(&mesh.options, packet_threshold))?;
+        let tls = Tls::new(configs, options::transport(&mesh.options))?;
         let server = mesh.listener.is_some().then(|| tls.server.clone());
         let port = Port::open(&mut mesh)?;
         let config = resets::endpoint(&credentials.secret, server.is_some());

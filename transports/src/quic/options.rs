@@ -27,6 +27,8 @@ pub struct QuicOptions {
     /// The congestion control. Over loopback, where nothing is lost, CUBIC and `NewReno` do the same, and BBR costs a
     /// little.
     pub congestion: Congestion,
+    /// The number of later packets whose acknowledgement declares a packet lost.
+    pub packet_threshold: u32,
     /// The number of packets after which a peer acknowledges at once, 1 or more. It also does so after 25 ms, and with
     /// any packet that it sends.
     pub ack_every: u32,
@@ -111,6 +113,7 @@ impl Default for QuicOptions {
             mtu: 32_700,
             window: 4 << 20,
             congestion: Congestion::default(),
+            packet_threshold: PACKET_THRESHOLD,
             ack_every: 10,
             streams: Streams::default(),
             datagrams: false,
@@ -138,14 +141,15 @@ const INITIAL_BYTES: u64 = 1 << 20;
 
 /// The number of later packets whose acknowledgement declares a packet lost (RFC 9002, section 6.1.1).
 /// Linux's TCP adapts its packet and time thresholds to the path, but quinn does not.
-pub(super) const PACKET_THRESHOLD: u32 = 3;
+const PACKET_THRESHOLD: u32 = 3;
 
 /// The longest delay of an acknowledgement for less than a window.
 const MAX_ACK_DELAY: Duration = Duration::from_millis(25);
 
 /// Translates `options` for quinn.
-pub(super) fn transport(options: &Options, packet_threshold: u32) -> TransportConfig {
-    let QuicOptions { mtu, window, congestion, ack_every, datagrams, idle_timeout, .. } = options.quic;
+pub(super) fn transport(options: &Options) -> TransportConfig {
+    let QuicOptions { mtu, window, congestion, packet_threshold, ack_every, datagrams, idle_timeout, .. } =
+        options.quic;
     let window = window.min(super::port::chunk_bytes(options).saturating_mul(options.chunks) / 4).max(1 << 16);
     let window = VarInt::try_from(window as u64).unwrap_or(VarInt::MAX);
     let mtu = mtu.clamp(MIN_MTU, MAX_MTU);

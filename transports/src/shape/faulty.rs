@@ -76,15 +76,8 @@ impl<T: Transport> Faulty<T> {
         }
     }
 
-    /// Cuts off exactly these peers, in both directions, and reconnects all others. Outgoing frames to them count as
-    /// dropped.
-    pub fn cut_off(&mut self, peers: impl IntoIterator<Item = NodeId>) {
-        let peers = Vec::from_iter(peers);
-        self.cut_directions(peers.clone(), peers);
-    }
-
-    /// Like [`cut_off`](Self::cut_off), with other peers for each direction: frames `to` some are lost, and those `from`
-    /// others.
+    /// Cuts off exactly these peers, and reconnects all others: frames `to` some are lost, and those `from` others. Outgoing
+    /// ones count as dropped.
     pub fn cut_directions(&mut self, to: Vec<NodeId>, from: Vec<NodeId>) {
         (self.unreached, self.unheard) = (to, from);
         self.unreached.sort_unstable();
@@ -241,7 +234,7 @@ mod tests {
         let (mut two, mut one, mut zero) = (nodes.remove(2), nodes.remove(1), nodes.remove(0));
         let all = Recipients::Peers(PeerSet::first(3).without(NodeId(0)));
         let mut link = Faulty::new(&mut zero, clock);
-        link.cut_off([NodeId(2)]);
+        link.cut_directions(vec![NodeId(2)], vec![NodeId(2)]);
         link.send(&mut vec![transmit(all, 1), transmit(Recipients::One(NodeId(2)), 2)]).expect("sent");
         assert_eq!((arrived(&mut one), arrived(&mut two)), (vec![1], vec![]));
         assert_eq!(link.counters().dropped_frames, 2);
@@ -256,7 +249,7 @@ mod tests {
         link.recv(Nanos::ZERO, &mut inbox).expect("received");
         assert_eq!(inbox.iter().map(|frame| frame.head.from.0).collect::<Vec<_>>(), [1]);
 
-        link.cut_off([]);
+        link.cut_directions(vec![], vec![]);
         link.send(&mut vec![transmit(all, 3)]).expect("sent");
         assert_eq!((arrived(&mut one), arrived(&mut two)), (vec![3], vec![3]));
         assert!(!link.active, "left alone it is out of the way");

@@ -90,11 +90,6 @@ impl<T: Transport> Shape<T> {
         &self.lateness
     }
 
-    /// Frames that were lost on the way, as the models say.
-    pub fn lost_frames(&self) -> u64 {
-        self.lost
-    }
-
     /// Frames that were lost, or dropped for lack of room.
     pub fn dropped_frames(&self) -> u64 {
         self.lost + self.full

@@ -47,12 +47,6 @@ impl LinkModel {
             reorder_delay: Duration::ZERO,
         }
     }
-
-    /// Returns whether the link changes nothing.
-    pub fn is_idle(&self) -> bool {
-        let late = [self.delay, self.jitter].iter().any(|time| !time.is_zero());
-        !late && self.rate.is_none() && self.loss <= 0.0 && self.reorder <= 0.0
-    }
 }
 
 /// The fate of a frame or a packet.
@@ -271,7 +265,6 @@ mod tests {
     #[test]
     fn a_delay_is_exact_and_a_seed_is_a_fate() {
         assert!(ways(&fates(&late())).iter().all(|&way| way == 1_000_000));
-        assert!(LinkModel::late(Duration::ZERO).is_idle() && !late().is_idle());
         let model = LinkModel { jitter: MS, loss: 0.1, reorder: 0.1, reorder_delay: MS, ..late() };
         assert_eq!(fates(&model), fates(&model));
         let mut other = LinkState::new(&model, 8);

@@ -128,7 +128,7 @@ fn frames_may_be_lost_and_overtaken() {
     }
     settle(&mut link, clock);
     came.extend(arrived(&mut others[0]));
-    let lost = link.lost_frames();
+    let lost = link.lost;
     assert_eq!((came.len() as u64 + lost, link.counters().dropped_frames), (20_000, lost));
     assert!((3500..4500).contains(&lost), "{lost}");
     let highest = came.iter().scan(0, |highest, &number| {
@@ -150,7 +150,7 @@ fn a_peer_without_a_link_model_is_not_delayed() {
     assert_eq!(link.counters().dropped_frames, 1, "the rings know no node 9");
     // A fault on top of the shape does not disturb it.
     let mut faulty = Faulty::new(&mut link, clock);
-    faulty.cut_off([NodeId(1)]);
+    faulty.cut_directions(vec![NodeId(1)], vec![NodeId(1)]);
     faulty.send(&mut to_one(0..1)).expect("sent");
     assert_eq!(faulty.counters().dropped_frames, 2);
     assert_eq!((link.next, arrived(&mut others[0])), (Nanos::NEVER, vec![]));

@@ -20,7 +20,7 @@ use crate::load::planner::Planner;
 use crate::load::surge::Surge;
 use crate::load::{Arrivals, CommandStream};
 use crate::measure::live::Slot;
-use crate::measure::{Answers, OperationRecording, Past, Recorder, Recording, Window, histogram};
+use crate::measure::{Answers, OperationRecording, Past, Recorder, Window, histogram};
 use crate::settings::{OperationKind, Shares};
 
 mod flights;
@@ -433,11 +433,6 @@ impl Client {
                 now >= *give_up_at || is_idle && self.workload.as_ref().is_none_or(|workload| workload.is_done())
             }
         }
-    }
-
-    /// Ends the load and returns the recording; `None` if the load never started.
-    pub fn finish(self, now: Nanos) -> Option<Recording> {
-        self.end(now).map(Recorder::finish)
     }
 
     /// Ends the load and gives up all unanswered commands. Returns the recorder, if the load ever started.

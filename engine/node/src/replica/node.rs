@@ -132,13 +132,8 @@ pub struct Node<P, M> {
 }
 
 impl<P: Protocol, M: Machine> Node<P, M> {
-    /// Creates a replica without a disk, which takes snapshots only when the protocol asks for them.
-    pub fn new(id: NodeId, protocol: P) -> Self {
-        Self::with_storage(id, protocol, StorageMode::Immediate)
-    }
-
     /// Creates a replica around a new or recovered protocol.
-    pub fn with_storage(id: NodeId, protocol: P, storage: StorageMode) -> Self {
+    pub fn new(id: NodeId, protocol: P, storage: StorageMode) -> Self {
         Self {
             inbox: Vec::new(),
             id,

@@ -102,13 +102,9 @@ impl Store {
         }
     }
 
-    /// Answers clients, merges deltas, and begins a round if one is due.
-    pub fn turn(&mut self, now: Nanos) {
-        self.coordinated_turn(now, None);
-    }
-
-    /// Takes a turn in which `coordination`, if there is one, handles the batches and the peers' frames.
-    pub fn coordinated_turn(&mut self, now: Nanos, mut coordination: Option<&mut (dyn Coordination + 'static)>) {
+    /// Answers clients, merges deltas, and begins a round if one is due. `coordination`, if there is one,
+    /// handles the batches and the peers' frames.
+    pub fn turn(&mut self, now: Nanos, mut coordination: Option<&mut (dyn Coordination + 'static)>) {
         self.contents.stats.turns += 1;
         self.contents.work = TurnWork { began: now, ..TurnWork::default() };
         self.contents.merges.clear();

@@ -5,7 +5,7 @@ use bytes::{Bytes, BytesMut};
 use quorumbench_node::load::batch::{BatchHead, Writer};
 use quorumbench_node::load::request::Request;
 use quorumbench_node::replica::machine::Null;
-use quorumbench_node::replica::node::Node;
+use quorumbench_node::replica::node::{Node, StorageMode};
 use quorumbench_protocols::floors::Star;
 use quorumbench_protocols::{Config, Frame, Head, Nanos, NodeId, Payload, Protocol, Transmit};
 
@@ -13,7 +13,7 @@ use super::{Trace, WitnessViolation};
 use crate::spec::MachineName;
 
 fn node(id: NodeId) -> Node<Star, Null> {
-    Node::new(id, Star::new(&Config { window: 2, ..Config::new(id, 3) }, 1))
+    Node::new(id, Star::new(&Config { window: 2, ..Config::new(id, 3) }, 1), StorageMode::Immediate)
 }
 
 /// Returns the first batch of the client with the id 3.

@@ -216,7 +216,7 @@ fn node<P: Protocol>(
     let settings =
         point.settings.clone().with_follower_reads(point.reads.followers).with_trailing_slots(trailing_slots);
     protocol.configure(&settings).expect("the protocol took these settings when the config was read");
-    let mut node = Node::with_storage(id, protocol, storage)
+    let mut node = Node::new(id, protocol, storage)
         .in_group(group)
         .with_snapshots(snapshots(point, id, false))
         .with_min_snapshots(snapshots(point, id, true))

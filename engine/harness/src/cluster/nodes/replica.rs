@@ -271,7 +271,7 @@ impl Replica for MeasuredStore {
     }
 
     fn turn(&mut self, now: Nanos) {
-        self.store.coordinated_turn(now, self.coordination.as_deref_mut());
+        self.store.turn(now, self.coordination.as_deref_mut());
         for merge in self.store.merges() {
             if let Some(writes) = self.writes.get_mut(merge.origin.0 as usize) {
                 *writes += u64::from(merge.writes);

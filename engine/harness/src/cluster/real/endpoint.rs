@@ -37,18 +37,18 @@ pub(crate) enum Endpoint {
     Socket { stack: Stack, mesh: Box<Mesh>, has_control_connections: bool },
 }
 
-/// A transport over sockets, with the settings that a [`Mesh`] lacks.
+/// A transport over sockets.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Stack {
     Tcp(TransportName),
     Tls(TransportName),
-    Quic { packet_threshold: u32 },
+    Quic,
 }
 
 impl Stack {
     fn of(point: &Point) -> Self {
         match point.cluster.transport {
-            TransportName::Quic => Self::Quic { packet_threshold: point.get::<usize>(&PACKET_THRESHOLD) as u32 },
+            TransportName::Quic => Self::Quic,
             transport if point.get(&TLS) => Self::Tls(transport),
             transport => Self::Tcp(transport),
         }
@@ -67,7 +67,7 @@ impl Endpoint {
             Stack::Tcp(_) => Box::new(Uring::join(mesh)?),
             Stack::Tls(TransportName::TokioTcp) => Box::new(Tls::<TokioTcp>::join(mesh)?),
             Stack::Tls(_) => Box::new(Tls::<Uring>::join(mesh)?),
-            Stack::Quic { packet_threshold } => Box::new(Quic::join_with_packet_threshold(mesh, packet_threshold)?),
+            Stack::Quic => Box::new(Quic::join(mesh)?),
         };
         if has_control_connections {
             transport.open_control_connections();
@@ -157,6 +157,7 @@ fn options(point: &Point) -> Options {
         zero_copy_threshold: tuned.zero_copy_threshold,
         congestion: tuned.congestion.clone(),
         quic: QuicOptions {
+            packet_threshold: point.get::<usize>(&PACKET_THRESHOLD) as u32,
             cipher: tuned.cipher,
             mtu: tuned.mtu.min(longest_datagram(point)) as u16,
             window: tuned.window,

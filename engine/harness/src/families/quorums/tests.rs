@@ -90,7 +90,7 @@ impl World {
         let replicas = self.replicas.len() as u32;
         let (store, coordinator) = &mut self.replicas[id.0 as usize];
         store.inbox.extend(frame);
-        store.coordinated_turn(self.now, Some(coordinator));
+        store.turn(self.now, Some(coordinator));
         for transmit in store.transmits().drain(..) {
             for to in transmit.to.iter() {
                 if to.0 == replicas {

@@ -52,7 +52,7 @@ impl<'a> Nodes<'a> {
             let phase = if point.swim.clocks == Rounds::Asynchronous { prng.below(rules.period) } else { 0 };
             let absence = if scenario.newcomers.contains(&id.0) { scenario.join_ns } else { 0 };
             let config = SwimConfig { id, first_period: share.start + absence + phase, ..rules };
-            Member::new(id, Node::extended(config, scenario.extensions, prng.next_u64()), &scenario)
+            Member::new(id, Node::new(config, scenario.extensions, prng.next_u64()), &scenario)
         };
         let members: Vec<_> = (share.host..rules.nodes).step_by(share.hosts as usize).map(NodeId).map(member).collect();
         let crash_at = share.start + scenario.crash_ns;

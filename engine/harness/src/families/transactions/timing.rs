@@ -79,7 +79,7 @@ impl<'a> Transfer<'a> {
         let settings = point.transactions;
         let calls = CallSettings::of(point);
         let participants = if settings.cross > 0.0 { u32::from(settings.participants) } else { 1 };
-        let mut costs = settings.rules.costs_with(calls.sequencing, participants);
+        let mut costs = settings.rules.costs(calls.sequencing, participants);
         // A branch that only reads is not told the outcome (XA, section 2.3.2).
         costs.records -= point.get::<u32>(&READ_ONLY);
         Self { point, calls, participants, costs }

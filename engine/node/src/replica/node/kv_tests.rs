@@ -4,7 +4,7 @@ use bytes::BytesMut;
 use quorumbench_protocols::raft::Raft;
 use quorumbench_protocols::{Config, Frame, Head, Nanos, NodeId, Payload, Prng, Protocol};
 
-use super::{Node, SnapshotPolicy};
+use super::{Node, SnapshotPolicy, StorageMode};
 use crate::load::KvCommand;
 use crate::load::batch::{BatchHead, Writer};
 use crate::load::request::Request;
@@ -14,7 +14,11 @@ const CLIENT: u32 = 3;
 
 /// A cluster of one, which leads.
 fn alone() -> Node<Raft, Kv> {
-    let mut node = Node::new(NodeId(0), Raft::new(&Config { window: 256, ..Config::new(NodeId(0), 1) }, 1));
+    let mut node = Node::new(
+        NodeId(0),
+        Raft::new(&Config { window: 256, ..Config::new(NodeId(0), 1) }, 1),
+        StorageMode::Immediate,
+    );
     while node.protocol.room() == 0 {
         node.turn(node.deadline());
     }

@@ -25,7 +25,7 @@ fn submit(client: u32, sequence: u64) -> Frame {
 
 fn node<P: Protocol>(id: u32, window: usize) -> Node<P, Null> {
     let config = Config { window, ..Config::new(NodeId(id), 3) };
-    Node::new(NodeId(id), P::new(&config, 1))
+    Node::new(NodeId(id), P::new(&config, 1), StorageMode::Immediate)
 }
 
 fn said(node: &mut Node<impl Protocol, Null>) -> Vec<(Recipients, Option<Request>)> {
@@ -115,7 +115,7 @@ fn a_batch_in_another_clients_name_is_refused() {
 /// A cluster of one, which leads.
 fn alone(policy: SnapshotPolicy) -> Node<Raft, Null> {
     let protocol = Raft::new(&Config { window: 8, ..Config::new(NodeId(0), 1) }, 1);
-    let mut node = Node::new(NodeId(0), protocol).with_snapshots(policy);
+    let mut node = Node::new(NodeId(0), protocol, StorageMode::Immediate).with_snapshots(policy);
     while node.protocol.room() == 0 {
         node.turn(node.deadline());
     }
@@ -169,7 +169,8 @@ fn the_log_is_bounded_whoever_is_gone() {
     const POLICY: SnapshotPolicy = SnapshotPolicy { slots: 100, bytes: u64::MAX, of: SnapshotBasis::Kept };
     let node = |id| {
         let config = Config { window: WINDOW as usize, ..Config::new(NodeId(id), 3) };
-        Node::<Raft, Null>::new(NodeId(id), Raft::new(&config, u64::from(id))).with_snapshots(POLICY)
+        Node::<Raft, Null>::new(NodeId(id), Raft::new(&config, u64::from(id)), StorageMode::Immediate)
+            .with_snapshots(POLICY)
     };
     let mut nodes: Vec<_> = (0..3).map(node).collect();
     let (holders, mut now, mut sequence) = (Arc::new(()), Nanos(1), 0);
@@ -248,7 +249,7 @@ fn state(node: &Node<Raft, Kv>) -> BytesMut {
 #[test]
 fn a_node_serves_while_it_takes_a_snapshot_and_recovers_from_it() {
     let config = Config::new(NodeId(0), 1);
-    let mut node = Node::<Raft, Kv>::new(NodeId(0), Raft::new(&config, 1));
+    let mut node = Node::<Raft, Kv>::new(NodeId(0), Raft::new(&config, 1), StorageMode::Immediate);
     node.memory_log = Some(MemoryLog::default());
     node.machine_mut().step_bytes = 1000;
     while node.protocol.room() == 0 {
@@ -271,7 +272,8 @@ fn a_node_serves_while_it_takes_a_snapshot_and_recovers_from_it() {
     assert_eq!(node.protocol.kept().slots, 0, "the log is trimmed again");
 
     let records = node.memory_log.take().expect("it was set").into_durable();
-    let mut recovered = Node::<Raft, Kv>::new(NodeId(0), Raft::recover(&config, 2, &records).expect("its own"));
+    let mut recovered =
+        Node::<Raft, Kv>::new(NodeId(0), Raft::recover(&config, 2, &records).expect("its own"), StorageMode::Immediate);
     recovered.machine_mut().step_bytes = 1000;
     while recovered.delivered() < node.delivered() {
         recovered.turn(recovered.deadline());
@@ -313,7 +315,8 @@ fn a_broken_snapshot_stops_the_node() {
 
 #[test]
 fn a_frame_of_another_group_is_malformed_and_answers_say_their_own() {
-    let mut node = Node::<Echo, Null>::new(NodeId(0), Echo::new(&Config::new(NodeId(0), 1), 1)).in_group(4);
+    let mut node = Node::<Echo, Null>::new(NodeId(0), Echo::new(&Config::new(NodeId(0), 1), 1), StorageMode::Immediate)
+        .in_group(4);
     let of_group = |group| {
         let frame = submit(3, u64::from(group));
         Frame { head: Head { group, ..frame.head }, ..frame }
@@ -353,7 +356,7 @@ fn streaks_change_no_response_session_or_counter() {
 fn compare_with_single_batches<M: Machine, T: PartialEq + std::fmt::Debug>(state: impl Fn(&mut M) -> T) {
     let mut prng = quorumbench_protocols::Prng::new(1);
     let config = Config { window: 16, ..Config::new(NodeId(0), 1) };
-    let mut nodes = [(); 2].map(|()| Node::<_, M>::new(NodeId(0), Star::new(&config, 1)));
+    let mut nodes = [(); 2].map(|()| Node::<_, M>::new(NodeId(0), Star::new(&config, 1), StorageMode::Immediate));
     nodes.iter_mut().for_each(Node::keep_trace);
     nodes.iter_mut().for_each(|node| node.sample_during(Nanos::ZERO..Nanos::NEVER, 1));
     let mut next = [0; 2];

@@ -328,7 +328,7 @@ mod tests {
     }
 
     fn echoes() -> Groups<Echo, Null> {
-        let node = |group| Node::new(NodeId(0), Echo::new(&config(group), 1)).in_group(group);
+        let node = |group| Node::new(NodeId(0), Echo::new(&config(group), 1), StorageMode::Immediate).in_group(group);
         let mut groups = Groups::new((0..3).map(node).collect());
         groups.turn(Nanos(1));
         groups
@@ -372,7 +372,7 @@ mod tests {
     const OFTEN: SnapshotPolicy = SnapshotPolicy { slots: 10, bytes: u64::MAX, of: SnapshotBasis::Delivered };
 
     fn rafts(node: impl Fn(u16) -> Raft) -> Vec<Node<Raft, Null>> {
-        let node = |group| Node::with_storage(NodeId(0), node(group), StorageMode::Deferred);
+        let node = |group| Node::new(NodeId(0), node(group), StorageMode::Deferred);
         (0..2).map(|group| node(group).in_group(group).with_snapshots(OFTEN)).collect()
     }
 

@@ -111,8 +111,7 @@ impl Coordinators {
         if user.expires_at < Nanos::NEVER {
             self.expiries.insert((user.expires_at, txn));
         }
-        let coordinator =
-            Coordinator::begin_with(self.settings.rules, self.calls.sequencing, plan, now, &mut self.commands);
+        let coordinator = Coordinator::begin(self.settings.rules, self.calls.sequencing, plan, now, &mut self.commands);
         self.run(now, txn, coordinator, Some(user));
     }
 

@@ -8,6 +8,7 @@ use quorumbench_protocols::{Config, Delivery, DeliveryKind, Head, Malformed, Nod
 use super::*;
 use crate::load::batch::Writer;
 use crate::replica::machine::{Kv, KvCommand};
+use crate::replica::node::StorageMode;
 
 /// Returns the given deliveries and answers at its next flush.
 #[derive(Default)]
@@ -74,7 +75,7 @@ fn read_of(mode: ReadMode, sequence: u64, least: u64) -> Frame {
 }
 
 fn node() -> Node<Scripted, Kv> {
-    Node::new(NodeId(0), Scripted::default())
+    Node::new(NodeId(0), Scripted::default(), StorageMode::Immediate)
 }
 
 impl<P: Protocol> Node<P, Kv> {
@@ -219,7 +220,8 @@ fn malformed_and_forged_reads_are_refused() {
 #[test]
 fn a_leader_that_is_deposed_sends_its_reads_away() {
     let config = |id| Config { window: 8, ..Config::new(NodeId(id), 2) };
-    let mut nodes = [0, 1].map(|id| Node::<Raft, Kv>::new(NodeId(id), Raft::new(&config(id), u64::from(id) + 1)));
+    let mut nodes = [0, 1]
+        .map(|id| Node::<Raft, Kv>::new(NodeId(id), Raft::new(&config(id), u64::from(id) + 1), StorageMode::Immediate));
     let mut now = Nanos::ZERO;
     while nodes.iter().all(|node| node.protocol.room() == 0) {
         now = nodes.iter().map(Node::deadline).min().expect("two").max(now + 1_000_000);
