@@ -20,7 +20,8 @@ use std::hint::black_box;
 use std::time::Duration;
 
 use criterion::{Bencher, BenchmarkId, Criterion, Throughput, criterion_group, criterion_main};
-use quorumbench_harness::gossip::population::Population;
+use quorumbench_harness::families::gossip::population::Population;
+use quorumbench_harness::families::gossip::settings::Gossip;
 use quorumbench_harness::spec::Spec;
 use quorumbench_protocols::Prng;
 use rustix::time::{ClockId, clock_gettime};
@@ -48,9 +49,9 @@ fn contacts(criterion: &mut Criterion) {
                 gossip = {{ {gossip} }}"
             );
             let spec = Spec::parse(&config, "bench.toml", &[]).expect("a valid config");
-            let points = spec.points();
+            let gossip = Gossip::of(&spec.points()[0]);
             group.bench_function(BenchmarkId::new(name, nodes), |bencher| {
-                let mut population = Population::new(nodes, &points[0].gossip);
+                let mut population = Population::new(nodes, &gossip);
                 measured(bencher, |seed| {
                     population.trial(Prng::new(seed), &|| true).expect("nobody stops it").contacts
                 });
@@ -82,9 +83,9 @@ fn events(criterion: &mut Criterion) {
             "name = 'x'\ncluster = {{ protocol = 'gossip', transport = 'population', nodes = {nodes} }}
             gossip = {{ rounds = 'asynchronous', {gossip} }}"
         );
-        let points = Spec::parse(&config, "bench.toml", &[]).expect("a valid config").points();
+        let gossip = Gossip::of(&Spec::parse(&config, "bench.toml", &[]).expect("a valid config").points()[0]);
         group.bench_function(BenchmarkId::new(name, nodes), |bencher| {
-            let mut population = Population::new(nodes, &points[0].gossip);
+            let mut population = Population::new(nodes, &gossip);
             measured(bencher, |seed| {
                 let trial = population.trial(Prng::new(seed), &|| true).expect("nobody stops it");
                 // Each node has one turn per round.

@@ -23,7 +23,7 @@
 //! | [`diagnosis`] | the warnings, doubts and bottleneck of a result |
 //! | [`runner`] | the interface between a run and a kind of experiment |
 //! | [`trials`] | parts that trials among many nodes share: hosts on real transports, links, limits, threads |
-//! | `families` | a folder for each family, with its protocols, keys, figures, runs and configs; [`systems`], [`gossip`] and [`crdt`] are parts |
+//! | `families` | a folder for each family, with its protocols, keys, figures, runs and configs |
 //!
 //! The exceptions are [`registry`], from which every folder reads the families and the protocols that a program adds, and
 //! `released`, which keeps the public names of their types.
@@ -59,4 +59,3 @@ mod released;
 #[cfg(feature = "fuzzing")]
 pub use families::fuzzing;
 pub use families::{simulated, systems};
-pub use released::{crdt, gossip};

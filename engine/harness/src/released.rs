@@ -5,37 +5,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::families::{self, consensus, stores, swim};
 use crate::registry::ProtocolInfo;
-use crate::spec::{Point, RegisteredProtocol};
-
-mod applies;
-
-pub use applies::Applies;
-pub use stores::crdt;
-
-/// Epidemics among nodes: over bitsets by the million, as state machines in virtual time, and on real transports.
-pub mod gossip {
-    pub use crate::families::gossip::hosts::measure;
-    pub use crate::families::gossip::{epidemic, population};
-}
-
-pub(crate) mod spec {
-    pub use quorumbench_protocols::gossip::{Acts, Exchange, Interest, Judging, Pulls, Stop, Toss};
-
-    pub use super::Applies;
-    pub use crate::families::gossip::settings::{Gossip, PartnerChoice, Style, View};
-    pub use crate::families::stores::settings::{
-        Crdt, CrdtType, Database, DeletionName, DigestName, Replication, SyncName, Topology,
-    };
-    pub use crate::families::swim::settings::Swim;
-    pub use crate::families::transactions::settings::Transactions;
-}
-
-impl Point {
-    /// Returns whether the results are simulated, and hence the same on every machine.
-    pub fn is_computed(&self) -> bool {
-        self.is_simulated()
-    }
-}
+use crate::spec::RegisteredProtocol;
 
 /// Declares the protocols that have a variant of their own, each with its `ProtocolInfo`.
 macro_rules! protocol_names {

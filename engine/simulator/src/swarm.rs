@@ -113,7 +113,7 @@ impl SimCluster {
     /// Returns the cluster of a point, or the replicas of one group if each has its own.
     pub(super) fn of(point: &Point) -> Self {
         Self {
-            replicas: if point.is_sharded() { point.copies() } else { point.servers() },
+            replicas: if point.is_sharded() { point.copies() } else { point.cluster.replicas },
             observers: point.cluster.observers,
             window: point.batch.window,
             commands: point.batch.commands,

@@ -4,10 +4,11 @@
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::thread;
 
+use quorumbench_harness::families::gossip::epidemic::VirtualTime;
+use quorumbench_harness::families::gossip::population::{EpidemicTrial, Population};
 use quorumbench_harness::families::gossip::results::EpidemicLine;
-use quorumbench_harness::gossip::epidemic::VirtualTime;
-use quorumbench_harness::gossip::population::{EpidemicTrial, Population};
-use quorumbench_harness::spec::{Gossip, PartnerChoice, Spec};
+use quorumbench_harness::families::gossip::settings::{Gossip, PartnerChoice};
+use quorumbench_harness::spec::Spec;
 use quorumbench_protocols::Prng;
 
 use crate::support;
@@ -27,7 +28,7 @@ fn rules_of(nodes: usize, gossip: &str) -> Vec<Gossip> {
         "cluster = {{ protocol = 'gossip', transport = 'sim', nodes = {nodes} }}\ngossip = {{ {} }}",
         gossip.replace('\n', "")
     );
-    support::spec(&text).points().iter().map(|point| point.gossip.clone()).collect()
+    support::spec(&text).points().iter().map(Gossip::of).collect()
 }
 
 /// Like [`rules`], for a number of nodes that forms a square.

@@ -8,8 +8,8 @@ use crate::support;
 
 use std::sync::atomic::AtomicBool;
 
+use quorumbench_harness::families::gossip::hosts;
 use quorumbench_harness::families::gossip::results::{Epidemic, EpidemicLine};
-use quorumbench_harness::gossip;
 use quorumbench_harness::results::{NodeLinks, Percentiles, Real, decode_histogram};
 use support::{run_spec, spec, uring_works};
 
@@ -22,7 +22,7 @@ fn text(cluster: &str, network: &str, gossip: &str) -> String {
 
 fn run(cluster: &str, network: &str, gossip: &str) -> (Epidemic, Real, NodeLinks) {
     let point = spec(&text(cluster, network, gossip)).points().remove(0);
-    let (epidemic, real) = gossip::measure(&point, 1, &AtomicBool::new(false), &mut |_| ())
+    let (epidemic, real) = hosts::measure(&point, 1, &AtomicBool::new(false), &mut |_| ())
         .unwrap_or_else(|error| panic!("{cluster} {network} {gossip}: {error}"));
     let link = real.link.clone().expect("links that are shaped");
     let dropped = if cluster.contains("quic") { 0 } else { real.dropped_frames };

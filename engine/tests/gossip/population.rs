@@ -5,8 +5,9 @@ use crate::support;
 use std::sync::atomic::AtomicBool;
 
 use crate::support::desk::program;
+use quorumbench_harness::families::gossip::population::{EpidemicTrial, Population, TrialProgress, epidemic};
 use quorumbench_harness::families::gossip::results::{EPIDEMIC_SCHEMA, Epidemic, EpidemicLine};
-use quorumbench_harness::gossip::population::{EpidemicTrial, Population, TrialProgress, epidemic};
+use quorumbench_harness::families::gossip::settings::Gossip;
 use quorumbench_harness::results::Spread;
 use quorumbench_harness::spec::{Point, Spec};
 use quorumbench_protocols::Prng;
@@ -21,7 +22,7 @@ fn points(nodes: &str, gossip: &str) -> Spec {
 
 fn run(point: &Point, seed: u64, threads: usize) -> Epidemic {
     let never = AtomicBool::new(false);
-    epidemic(point.cluster.nodes, &point.gossip, seed, threads, &never, &mut |_| ()).expect("nobody interrupts")
+    epidemic(point.cluster.nodes, &Gossip::of(point), seed, threads, &never, &mut |_| ()).expect("nobody interrupts")
 }
 
 fn epidemics(nodes: &str, gossip: &str) -> Vec<Epidemic> {
@@ -34,7 +35,8 @@ fn one(nodes: usize, gossip: &str) -> Epidemic {
 
 fn trials(nodes: usize, gossip: &str, count: u64) -> Vec<EpidemicTrial> {
     let points = points(&nodes.to_string(), gossip).points();
-    let mut population = Population::new(nodes, &points[0].gossip);
+    let gossip = Gossip::of(&points[0]);
+    let mut population = Population::new(nodes, &gossip);
     (0..count).map(|seed| population.trial(Prng::new(seed), &|| true).expect("nobody stops it")).collect()
 }
 
@@ -276,7 +278,7 @@ fn a_seed_says_it_all() {
     assert_eq!(run(point, 7, 1), run(point, 7, 3), "however many threads there are");
     assert_ne!(run(point, 7, 1), run(point, 8, 1));
     let stopped = AtomicBool::new(true);
-    assert_eq!(epidemic(500, &point.gossip, 7, 2, &stopped, &mut |_| ()), None);
+    assert_eq!(epidemic(500, &Gossip::of(&point), 7, 2, &stopped, &mut |_| ()), None);
 }
 
 /// Combines all rules that are valid together.
@@ -508,7 +510,7 @@ fn an_overlay_in_parts_is_told() {
         row.warnings
     );
     // A split view is reported with the first progress message, not only at the end of a long run.
-    let (gossip, mut first) = (&spec.points()[0].gossip, None);
+    let (gossip, mut first) = (&Gossip::of(&spec.points()[0]), None);
     let hear = &mut |so_far: TrialProgress| first = first.or_else(|| (so_far.split > 0).then_some(so_far.finished));
     epidemic(100, gossip, 1, 1, &AtomicBool::new(false), hear).expect("nobody interrupts");
     assert!(first.is_some_and(|first| first < gossip.trials), "{first:?} of {}", gossip.trials);

@@ -8,10 +8,11 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;
 
 use quorumbench_harness::cluster::DriveError;
+use quorumbench_harness::families::gossip::hosts;
+use quorumbench_harness::families::gossip::keys::INTERVAL;
 use quorumbench_harness::families::gossip::results::{Epidemic, EpidemicLine};
-use quorumbench_harness::gossip;
 use quorumbench_harness::results::Real;
-use quorumbench_harness::spec::Point;
+use quorumbench_harness::spec::{Point, Value};
 use quorumbench_testing::{PATIENCE, wait_until};
 use support::{run_spec, spec};
 
@@ -21,7 +22,7 @@ fn point(cluster: &str, gossip: &str) -> Point {
 }
 
 fn run(cluster: &str, gossip: &str) -> (Epidemic, Real) {
-    gossip::measure(&point(cluster, gossip), 1, &AtomicBool::new(false), &mut |_| ())
+    hosts::measure(&point(cluster, gossip), 1, &AtomicBool::new(false), &mut |_| ())
         .unwrap_or_else(|error| panic!("{error}"))
 }
 
@@ -160,11 +161,11 @@ fn late_rounds_are_counted_and_said() {
 fn it_stops_without_waiting_for_the_next_cycle() {
     let mut point = point("transport = 'tokio-tcp', nodes = 100", "style = 'anti-entropy', trials = 10");
     // Even the first turn of any node comes long after the test has given up.
-    point.gossip.interval = 100_000 * PATIENCE;
+    point.set(&INTERVAL, Value::Duration(100_000 * PATIENCE));
     let running = thread::spawn(move || {
         let interrupted = AtomicBool::new(false);
         let mut reports = 0;
-        gossip::measure(&point, 1, &interrupted, &mut |_| {
+        hosts::measure(&point, 1, &interrupted, &mut |_| {
             // The hosts get 50 ticks of the conductor to begin the trial.
             reports += 1;
             interrupted.store(reports > 50, Ordering::Relaxed);

@@ -4,7 +4,10 @@ use crate::support;
 
 use std::fs;
 
+use quorumbench_harness::families::gossip::settings::Gossip;
+use quorumbench_harness::families::stores::settings::Replication;
 use quorumbench_harness::families::swim::results::{Detection, DetectionLine};
+use quorumbench_harness::families::swim::settings::Swim;
 use quorumbench_harness::spec::Spec;
 use serde_json::{Value as Json, json};
 use support::desk::{Desk, fails};
@@ -223,7 +226,7 @@ fn a_name_of_several_keys_means_the_one_that_has_an_effect() {
     let trials = |settings: &[&str]| {
         let settings: Vec<_> = settings.iter().map(ToString::to_string).collect();
         let point = Spec::parse(CONFIG, "x", &settings).unwrap_or_else(|error| panic!("{error}")).points().remove(0);
-        [point.swim.trials, point.gossip.trials, point.replication.trials]
+        [Swim::of(&point).trials, Gossip::of(&point).trials, Replication::of(&point).trials]
     };
     assert_eq!(trials(&["trials=5"]), [5, 100, 20]);
     assert_eq!(trials(&["trials=5", "swim.trials=7"]), [7, 100, 20]);

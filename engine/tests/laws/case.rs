@@ -211,7 +211,7 @@ impl Case {
         let point = Spec::parse(&self.config(&["raft"], None), "law", &[]).expect("valid").points().swap_remove(0);
         let axes = point.axes();
         let size = |key: &str| axes[key].as_str().and_then(size_bytes).map_or(f64::INFINITY, |bytes| bytes as f64);
-        let replicas = point.servers() as f64;
+        let replicas = point.cluster.replicas as f64;
         let senders = if self.has("cluster.relays") { replicas / 2.0 } else { 1.0 };
         let senders = replicas.min(senders * f64::from(point.cluster.groups));
         let each = size("bandwidth").min(size("disk_bandwidth"));

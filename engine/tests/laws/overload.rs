@@ -59,7 +59,7 @@ fn require_equal_downtime(case: &Case, run: &Run) -> Result<(), Stop> {
 fn phase_1_s(run: &Run) -> f64 {
     let line = &run.lines()[0];
     let speed = |key: &str| line["axes"][key].as_str().and_then(size_bytes).map_or(f64::INFINITY, |bytes| bytes as f64);
-    let acceptors = run.point().servers() as f64 - 1.0;
+    let acceptors = run.point().cluster.replicas as f64 - 1.0;
     let window_bytes = line["chosen"]["window_bytes"].as_f64().unwrap_or(0.0) * most_groups_led(line, "start");
     2.0 * window_bytes / (speed("card") / acceptors).min(speed("bandwidth"))
 }

@@ -46,7 +46,8 @@ pub(super) fn steady_peak(case: &Case) -> Result<Peak, Stop> {
     let point = run.point();
     // A leader that is the only voter does not wait for replication. In a closed loop, its own clients then take the share of those
     // that wait at a learner, which an open loop does not allow.
-    if case.has("cluster.entry") && point.cluster.observers > 0 && point.servers() == point.cluster.observers + 1 {
+    if case.has("cluster.entry") && point.cluster.observers > 0 && point.cluster.replicas == point.cluster.observers + 1
+    {
         return steady_peak(&case.with("cluster.learners", "0"));
     }
     Ok(peak_of(case, &run))
@@ -209,7 +210,7 @@ fn max_throughput(case: &Case, duration_s: f64) -> Result<(), Stop> {
 /// Returns the commands per second at which the values of writes alone would fill a NIC, a disk or a CPU.
 fn arithmetic_bound(run: &Run) -> f64 {
     let point = run.point();
-    let replicas = point.servers() as f64;
+    let replicas = point.cluster.replicas as f64;
     let axes = &run.lines()[0]["axes"];
     let copies = axes["copies"].as_f64().filter(|&copies| copies > 0.0).unwrap_or(replicas);
     // The share of all commands that one replica stores.
@@ -220,6 +221,6 @@ fn arithmetic_bound(run: &Run) -> f64 {
     let nic = axes["card"].as_str().and_then(size_bytes).map(|nic| nic as f64 / (bytes * sent));
     let disk = point.disk_of(0).bandwidth.map(|disk| disk as f64 / bytes);
     let command_ns = axes["command"].as_str().and_then(|text| duration_ns(text).ok()).expect("a duration");
-    let cpu = 1e9 * point.cores() as f64 / (stored * command_ns as f64);
+    let cpu = 1e9 * point.cluster.cores as f64 / (stored * command_ns as f64);
     nic.into_iter().chain(disk).fold(cpu, f64::min)
 }

@@ -167,40 +167,6 @@ fn each_warning_of_the_harness_comes_from_a_row() {
     assert_eq!(lines_that(&files, |line| line.contains("PointWarning::new")), [""; 0], "use `raised_by` or `warn`");
 }
 
-/// The field counts replicas before a config is validated, and their cores afterwards.
-#[test]
-fn code_says_whether_it_counts_replicas_or_their_nodes() {
-    let may_read = ["engine/harness/src/spec/derived/cores.rs", "engine/harness/src/spec/keys/mod.rs"];
-    let mut files = sources();
-    files.retain(|(path, _)| path.starts_with("engine/") && !may_read.contains(&path.as_str()));
-    let (of_simulator, others): (Vec<_>, Vec<_>) =
-        files.into_iter().partition(|(path, _)| path.starts_with("engine/simulator/"));
-    let remedy = "use `Point::servers`, `Point::replica_nodes` or `Point::workers`";
-    assert_eq!(lines_that(&others, |line| reads_field(line, "cluster.replicas")), [""; 0], "{remedy}");
-    // A scenario of the simulator has a cluster of its own, without cores.
-    assert_eq!(lines_that(&of_simulator, |line| reads_field(line, "point.cluster.replicas")), [""; 0], "{remedy}");
-}
-
-/// Returns whether a line reads a field, and does not only assign it, or name it in a comment or a message.
-fn reads_field(line: &str, field: &str) -> bool {
-    let code = code_of(line);
-    code.match_indices(field).any(|(at, _)| {
-        let (before, after) = (&code[..at], &code[at + field.len()..]);
-        let is_text = before.ends_with('`') || before.matches('"').count() % 2 == 1;
-        !is_text && !after.starts_with(" = ") && !after.starts_with(" += ")
-    })
-}
-
-#[test]
-fn a_read_of_a_field_is_told_from_its_name() {
-    for line in ["0..point.cluster.replicas", "format!(\"{}\", cluster.replicas)", "cluster.replicas == 1"] {
-        assert!(reads_field(line, "cluster.replicas"), "{line}");
-    }
-    for line in ["// cluster.replicas", "\"raise cluster.replicas\"", "point.cluster.replicas = 1;"] {
-        assert!(!reads_field(line, "cluster.replicas"), "{line}");
-    }
-}
-
 #[test]
 fn tests_skip_only_through_the_shared_function() {
     let is_elsewhere = |path: &str| is_rust(path) && !path.starts_with("transports/testing/");

@@ -5,8 +5,9 @@ use crate::support;
 use std::sync::atomic::AtomicBool;
 
 use crate::support::desk::program;
-use quorumbench_harness::crdt::converge;
+use quorumbench_harness::families::stores::crdt::converge;
 use quorumbench_harness::families::stores::results::{CONVERGENCE_SCHEMA, Convergence, ConvergenceResult};
+use quorumbench_harness::families::stores::settings::{Crdt, Database, Replication};
 use quorumbench_harness::spec::{Point, Spec};
 use support::{manifest, run_spec, spec};
 
@@ -38,11 +39,11 @@ fn is_sound(point: &Point, row: &Convergence) {
     assert!((sum - row.bytes.all.mean).abs() < 1e-6 * sum.max(1.0), "{axes:?}");
     let rounds = row.rounds.expect("all agreed");
     assert!(rounds.p50 <= rounds.p99 && rounds.p99 <= rounds.max, "{axes:?}");
-    assert!(row.updates.max <= point.replication.updates as f64 && row.redundancy.p50 >= 0.0, "{axes:?}");
-    let (parts, joins) = (point.replication.partition > 0, point.replication.newcomer);
+    assert!(row.updates.max <= Replication::of(point).updates as f64 && row.redundancy.p50 >= 0.0, "{axes:?}");
+    let (parts, joins) = (Replication::of(point).partition > 0, Replication::of(point).newcomer);
     assert_eq!(
         (row.catch_up.is_some(), row.join.is_some()),
-        (parts || point.database.deletions > 0, joins),
+        (parts || Database::of(point).deletions > 0, joins),
         "{axes:?}"
     );
     assert!(row.join.is_none_or(|join| join.bytes.p50 > 0.0), "{axes:?}");
@@ -88,7 +89,7 @@ replication = { updates = 300, update_rate = 15, removals = 0, elements = 100000
     let rows = all("crdt", 15, text);
     let elements = |sync: &str, topology: &str, avoid: bool, remove: bool| {
         let is = |point: &Point| {
-            let crdt = &point.crdt;
+            let crdt = Crdt::of(point);
             let options = sync == "state" || (crdt.avoid_back_propagation, crdt.remove_redundant) == (avoid, remove);
             crdt.sync.name() == sync && crdt.topology.name() == topology && options
         };
@@ -131,8 +132,8 @@ replication = { updates = 10, elements = 50, partition = [10, 40, 100], cut_off 
         .iter()
         .map(|(point, row)| {
             let left = row.database.expect("a database");
-            let database = &point.database;
-            let say = (database.deletion.name(), database.dormant, point.replication.partition);
+            let database = Database::of(point);
+            let say = (database.deletion.name(), database.dormant, Replication::of(point).partition);
             (say, left.resurrected.expect("deletions").mean)
         })
         .collect();

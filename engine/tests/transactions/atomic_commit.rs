@@ -7,6 +7,7 @@ use quorumbench_harness::check::witness::{Claim, WitnessViolation};
 use quorumbench_harness::cluster::{self, Extras, Fault, FaultKind, Measured, Target};
 use quorumbench_harness::families::transactions;
 use quorumbench_harness::families::transactions::results::TransactionResult;
+use quorumbench_harness::families::transactions::settings::Transactions;
 use quorumbench_harness::results::PointRecord;
 use quorumbench_harness::spec::{Point, Spec};
 use quorumbench_protocols::commit::{History, Scheme};
@@ -38,7 +39,7 @@ pub(super) struct Ran {
 impl Ran {
     /// Asserts every property, and that no transaction was left open.
     fn assert_correct(&self, what: &str) {
-        let what = format!("{what}, {:?}", self.point.transactions.rules);
+        let what = format!("{what}, {:?}", Transactions::of(&self.point).rules);
         let history = self.history.as_ref().unwrap_or_else(|breach| panic!("{what}: {breach}"));
         assert_eq!(history.check_termination(), Ok(()), "{what}");
         assert_eq!([self.result.unsettled, self.result.split, self.result.counts.anomalies], [0; 3], "{what}");
@@ -58,7 +59,7 @@ pub(super) fn run(set: &str, faults: &[Fault]) -> Vec<Ran> {
 pub(super) fn run_with_bug(mutant: Switch, set: &str, faults: &[Fault]) -> Vec<Ran> {
     let spec = parse("", set).unwrap_or_else(|error| panic!("{error}"));
     let run = |mut point: Point| {
-        point.transactions.rules.mutant = mutant;
+        point.mutant = mutant;
         let never = AtomicBool::new(false);
         let extras = Extras { traced: true, ..Extras::default() };
         let measured = cluster::measure(&point, spec.run(), spec.run().seed, faults, extras, &never, &mut |_| ());
@@ -68,7 +69,7 @@ pub(super) fn run_with_bug(mutant: Switch, set: &str, faults: &[Fault]) -> Vec<R
         let claim = Claim::of(&point, outcome.recording.tally.completed);
         trace.verify_claim(point.cluster.machine, claim).unwrap_or_else(|breach| panic!("{set}: {breach}"));
         let recording = outcome.recording.transactions.as_ref().expect("transactions");
-        let history = transactions::check::verify(trace, recording, point.transactions.rules.scheme);
+        let history = transactions::check::verify(trace, recording, Transactions::of(&point).rules.scheme);
         Ran { point, outcome, result, history }
     };
     spec.points().into_iter().map(run).collect()
@@ -138,7 +139,7 @@ fn refusals_follow_the_formula() {
 #[ignore = "long"]
 fn only_the_floor_shows_audits_a_transfer_half_done() {
     for ran in run(&format!("{ALL} audits=0.3 accounts=12 jitter=1ms clients=4 outstanding=4 rollback=0.2"), &[]) {
-        let (counts, rules) = (ran.result.counts, ran.point.transactions.rules);
+        let (counts, rules) = (ran.result.counts, Transactions::of(&ran.point).rules);
         assert!(counts.audits > 0 && ran.history.is_ok(), "{rules:?}: {counts:?}");
         let rolls_back = rules.is_xa() || rules.scheme == Scheme::ThreePhase;
         assert_eq!([counts.anomalies > 0, counts.rollbacks > 0], [rules.scheme == Scheme::None, rolls_back]);

@@ -1,6 +1,7 @@
 //! TCC, sagas and messages, against the arithmetic of `docs/protocols/sagas.md`. Every run is checked.
 
 use quorumbench_harness::cluster::{Fault, FaultKind, Target};
+use quorumbench_harness::families::transactions::settings::Transactions;
 use quorumbench_protocols::Prng;
 
 use super::atomic_commit::{CONFIG, Ran, draw_faults, ms, parse, run};
@@ -174,8 +175,8 @@ fn isolation_answers_that_locks_refuse_and_sagas_show_wrong_sums() {
 fn others_complete_the_transactions_of_a_dead_coordinator() {
     let kill = Fault::new(ms(30), FaultKind::Kill).on(Target::Client);
     for ran in run(&format!("{ALL} participants=3 clients=2 outstanding=8 recheck=50ms duration=60ms"), &[kill]) {
-        assert_ends_well(&ran, ran.point.transactions.rules.scheme.name());
-        assert!(ran.result.in_doubt > 0, "{:?}", ran.point.transactions.rules);
+        assert_ends_well(&ran, Transactions::of(&ran.point).rules.scheme.name());
+        assert!(ran.result.in_doubt > 0, "{:?}", Transactions::of(&ran.point).rules);
     }
 }
 

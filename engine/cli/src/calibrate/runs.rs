@@ -61,7 +61,7 @@ impl Shape {
     /// Returns whether a point has this shape, so that no override has changed it.
     pub(super) fn is_that_of(self, point: &Point) -> bool {
         let outstanding = Arrival::Closed { outstanding: self.commands * self.batches };
-        (point.servers(), point.batch.commands, point.load.payload, point.load.arrival)
+        (point.cluster.replicas, point.batch.commands, point.load.payload, point.load.arrival)
             == (self.replicas, self.commands, self.payload, outstanding)
     }
 }

@@ -176,16 +176,16 @@ fn on_this_machine(point: &Point, cores: &[usize]) -> String {
     match () {
         () if point.is_attached() => "the members are at their endpoints; clients on this machine".into(),
         () if cluster.protocol.orders() && point.is_virtual() => {
-            format!("{} simulated replicas", point.servers())
+            format!("{} simulated replicas", point.cluster.replicas)
         }
         () if point.is_simulated() => "simulated on this machine".into(),
         () if !cluster.protocol.orders() => {
-            format!("nodes spread over {} {tasks} on this machine", point.on_cores(1, cores.len()).workers())
+            format!("nodes spread over {} {tasks} on this machine", point.on_cores(1, cores.len()).cluster.workers)
         }
         () => {
             let places = CpuLayout::of(point).map_or_else(
-                || format!("{} replicas and their clients, on any core", point.servers()),
-                |layout| layout.text(point.servers(), point.cores()),
+                || format!("{} replicas and their clients, on any core", point.cluster.replicas),
+                |layout| layout.text(point.cluster.replicas, point.cluster.cores),
             );
             format!("{tasks} on this machine: {places}")
         }
@@ -202,7 +202,7 @@ fn regions(point: &Point) -> Option<String> {
     let (of_replicas, of_clients) = names.split_at(point.replica_nodes());
     Some(format!(
         "replicas in {}; clients in {}",
-        of_replicas[..point.servers()].join(", "),
+        of_replicas[..point.cluster.replicas].join(", "),
         of_clients[..point.client_places()].join(", ")
     ))
 }

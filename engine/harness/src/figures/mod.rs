@@ -95,7 +95,7 @@ impl Figure {
             .unwrap_or_else(|| panic!("{name} is no metric"))
     }
 
-    /// Returns the name that readers see: the field's word if there is one, and otherwise the released name.
+    /// Returns the name that readers see: the field's word if there is one, and otherwise the stored name.
     pub fn label(self) -> &'static str {
         ALIASES.iter().find(|(_, own)| *own == self.name).map_or(self.name, |(alias, _)| *alias)
     }

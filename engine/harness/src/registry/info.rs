@@ -12,7 +12,7 @@ use crate::families::systems::adapter::{System, SystemSession, SystemSettings};
 use crate::families::systems::cluster::{SystemCluster, trial};
 use crate::families::systems::described::description::Description;
 use crate::spec::settings::routing::Routing;
-use crate::spec::{ExperimentKind, Point, Run};
+use crate::spec::{DescriptionFacts, ExperimentKind, Point, Run};
 
 /// The description of a protocol: its name, what it can do, and the functions that build it.
 #[derive(Clone, Copy, Debug)]
@@ -109,6 +109,8 @@ pub struct SystemInfo {
     pub(crate) routing: Option<Routing>,
     /// The same adapter, if a file describes the system.
     pub(crate) description: Option<&'static Description>,
+    /// `None` unless a file describes the system.
+    pub(crate) described: Option<DescriptionFacts>,
 }
 
 type FitRun = fn(&Point, Run, &mut dyn FnMut() -> bool) -> Result<Run, DriveError>;
@@ -141,6 +143,7 @@ impl SystemInfo {
             variables: None,
             routing: None,
             description: None,
+            described: None,
         }
     }
 

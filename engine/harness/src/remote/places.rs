@@ -68,7 +68,7 @@ impl Roles {
         let apart = self.replicas.iter().copied().rfind(|host| !self.clients.contains(host));
         let of_leader = apart.filter(|_| self.clients.contains(&own)).unwrap_or(own);
         let mut places = vec![of_leader];
-        for id in (0..point.servers()).filter(|&id| id != leader) {
+        for id in (0..point.cluster.replicas).filter(|&id| id != leader) {
             let rank = |host: &usize| {
                 let taken = places.iter().filter(|&place| place == host).count();
                 (taken, self.replicas.get(id) != Some(host), *host == of_leader, self.clients.contains(host))
@@ -76,7 +76,7 @@ impl Roles {
             places.extend(self.replicas.iter().copied().min_by_key(rank));
         }
         places[..=leader].rotate_left(1);
-        let mut places = places.repeat(point.cores());
+        let mut places = places.repeat(point.cluster.cores);
         if !point.cluster.protocol.info().has_clients_here {
             places.extend(self.clients.iter().cycle().take(point.load.clients));
         }
@@ -108,7 +108,7 @@ pub(super) fn ports_of(point: &Point, id: usize) -> impl Iterator<Item = (u16, b
 /// Returns how many of so many hosts the replicas of a point take. Replicas that must share hosts anyway leave one to the
 /// clients, unless that would put all of them on one.
 fn hosts_needed(point: &Point, hosts: usize) -> usize {
-    let replicas = point.servers();
+    let replicas = point.cluster.replicas;
     if replicas <= hosts { replicas } else { (hosts - 1).max(2).min(hosts) }
 }
 
@@ -139,12 +139,12 @@ impl Hosts {
     /// Returns the index of the host for each node of `point`, replicas first.
     pub(super) fn places(&self, point: &Point) -> Vec<usize> {
         if !point.cluster.protocol.orders() {
-            return self.list.for_trials().into_iter().cycle().take(point.workers()).collect();
+            return self.list.for_trials().into_iter().cycle().take(point.cluster.workers).collect();
         }
         self.roles_for(std::slice::from_ref(point)).places(point)
     }
 
-    /// Returns the point with a replica for each of its processes. If it runs trials, there is one for each core by default, as
+    /// Returns the point with its workers, if it runs trials. There is one for each core by default, as
     /// far as every host has as many.
     pub(crate) fn as_cluster(&self, point: &Point) -> Point {
         let hellos: Vec<_> = self.list.for_trials().into_iter().map(|host| &self.all[host].connection.hello).collect();
@@ -172,7 +172,7 @@ impl HostList {
     /// Names the hosts that have nodes in any of these points, which run trials.
     fn names_for_trials(&self, points: &[&Point]) -> Vec<&str> {
         let hosts = self.for_trials();
-        let most = points.iter().map(|point| point.on_cores(hosts.len(), 1).workers()).max();
+        let most = points.iter().map(|point| point.on_cores(hosts.len(), 1).cluster.workers).max();
         hosts.into_iter().take(most.unwrap_or(0)).map(|host| self.hosts[host].name.as_str()).collect()
     }
 
@@ -186,7 +186,7 @@ impl HostList {
             let names: Vec<&str> = roles.places(point).iter().map(|&host| self.hosts[host].name.as_str()).collect();
             let (replicas, clients) = names.split_at(point.replica_nodes());
             let clients = if clients.is_empty() { "this machine".into() } else { clients.join(", ") };
-            format!("replicas on {}; clients on {clients}", replicas[..point.servers()].join(", "))
+            format!("replicas on {}; clients on {clients}", replicas[..point.cluster.replicas].join(", "))
         };
         points.iter().map(text).collect()
     }
@@ -228,7 +228,7 @@ impl HostList {
         if is_moved {
             let _ = write!(text, "; a leader that would run there changes places with another replica");
         }
-        let most = points.iter().map(|point| point.servers()).max().unwrap_or_default();
+        let most = points.iter().map(|point| point.cluster.replicas).max().unwrap_or_default();
         if most > roles.replicas.len() {
             let _ = write!(text, "; up to {most} replicas share {} of them", roles.replicas.len());
         }

@@ -171,13 +171,13 @@ fn chosen(point: &Point, measured: &Measured) -> Map<String, Json> {
 
 /// Returns whether an event only repeats that of its replica's first core.
 fn is_of_further_core(point: &Point, event: &Event) -> bool {
-    (point.servers()..point.replica_nodes()).contains(&(event.node.0 as usize))
+    (point.cluster.replicas..point.replica_nodes()).contains(&(event.node.0 as usize))
 }
 
 fn leaders(point: &Point, measured: &Measured) -> Leaders {
     let led =
         |at: usize| point.by_replica(measured.groups_led.iter().map(|led| led[at]).enumerate(), u32::saturating_add);
-    let regions = point.region_names().into_iter().take(point.servers()).map(str::to_owned).collect();
+    let regions = point.region_names().into_iter().take(point.cluster.replicas).map(str::to_owned).collect();
     Leaders { start: led(0), end: led(1), regions, uneven: point.is_uneven() }
 }
 

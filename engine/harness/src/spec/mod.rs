@@ -87,6 +87,7 @@ pub use keys::own_keys::kind_of;
 pub use keys::schema::config_schema;
 pub use keys::value::{Kind, Value};
 pub use parsing::bundled_systems::BundledSystem;
+pub(crate) use parsing::description_file::DescriptionFacts;
 pub use parsing::description_file::{DescriptionFile, names_protocol};
 pub use parsing::error::SpecError;
 pub(crate) use parsing::error::{Complaint, Source, nearest};
@@ -107,8 +108,6 @@ pub use settings::point::{
 };
 pub use settings::protocol::RegisteredProtocol;
 pub use settings::regions::Regions;
-
-pub use crate::released::spec::*;
 
 /// An experiment: a value or a list of values for every key.
 #[derive(Clone, Debug, PartialEq)]

@@ -11,7 +11,7 @@ pub(crate) const MAX_MACHINES: usize = 100_000;
 
 /// Requires at least two hosts, so that messages cross the transport, and a node for each.
 pub(crate) fn hosts_exist(point: &Point) -> Option<Conflict> {
-    let (hosts, nodes) = (point.cluster.hosts, point.cluster.nodes);
+    let (hosts, nodes) = (point.get::<usize>(&HOSTS), point.cluster.nodes);
     let conflict = |message, help| Some(Conflict { keys: [&HOSTS, &NODES], message, help });
     match hosts {
         1 => conflict(

@@ -71,7 +71,7 @@ impl Done {
             (Some(links), ..) => {
                 let is_single = [links.from, links.to]
                     .iter()
-                    .all(|end| end.replicas.len() == point.cores() && end.clients.is_empty());
+                    .all(|end| end.replicas.len() == point.cluster.cores && end.clients.is_empty());
                 let [from, to] = [links.from, links.to].map(|end| end_text(end, point));
                 let ends = match links.one_way {
                     true => format!("from {from} to {to}"),
@@ -81,7 +81,7 @@ impl Done {
                 format!("{} link {ends}", if is_single { "the" } else { "each" })
             }
             (_, Target::Several(Nodes::Region(region)), Some(regions)) => format!("region {}", regions.names()[region]),
-            _ if self.hit.replicas.len() > point.cores() => {
+            _ if self.hit.replicas.len() > point.cluster.cores => {
                 format!("each of {}", replicas_text(self.hit.replicas, point))
             }
             _ => String::new(),

@@ -396,7 +396,7 @@ impl FaultPlan {
         let replicas = self.point.first_cores(replicas);
         let Some(slot) = slot.filter(|_| !self.point.has_partial_replicas() && !replicas.is_empty()) else { return };
         // A described system that does not tell its applied index would seem to catch up at once.
-        if slot == 0 && self.point.description().is_some() {
+        if slot == 0 && self.point.described().is_some() {
             return;
         }
         self.done[index].behind = Some(slot);

@@ -57,7 +57,7 @@ impl Roster {
             (FaultKind::Load { .. }, _) => Some(Hit::default()),
             (FaultKind::Cut { to, one_way } | FaultKind::Loss { to, one_way, .. }, from) => {
                 let [from, to] = [self.end(from, leader, point)?, self.end(to, leader, point)?];
-                let node = from.replicas.iter().next().filter(|_| from.replicas.len() == point.cores());
+                let node = from.replicas.iter().next().filter(|_| from.replicas.len() == point.cluster.cores);
                 Some(Hit { node, replicas: PeerSet::EMPTY, links: Some(Links { from, to, one_way, first_client }) })
             }
             (_, Target::Client) => Some(Hit { node: Some(NodeId(first_client)), ..Hit::default() }),

@@ -313,7 +313,7 @@ fn snapshots(point: &Point, id: NodeId, are_auto: bool) -> SnapshotPolicy {
 
 /// Divides a size that is configured for a replica equally among its groups.
 fn share_of_group(point: &Point, id: NodeId, size: u64) -> u64 {
-    size.div_ceil((point.groups_of(id).len() * point.cores()) as u64)
+    size.div_ceil((point.groups_of(id).len() * point.cluster.cores) as u64)
 }
 
 fn config(point: &Point, id: NodeId, group: u16) -> Config {

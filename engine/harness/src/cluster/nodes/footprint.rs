@@ -44,7 +44,7 @@ pub(crate) struct LogRoom {
 impl LogRoom {
     pub(crate) fn of(point: &Point, run: Run) -> Self {
         let time = run.warmup + run.duration;
-        let rate = expected_rate(point) / point.cores() as f64;
+        let rate = expected_rate(point) / point.cluster.cores as f64;
         // At worst, each command has a record of its own, and each write wastes a block.
         let record_bytes = Head::BYTES + Batch::HEADER_BYTES + point.command_bytes();
         let bytes_per_s = rate * record_bytes as f64 + rate.min(MAX_WRITES_PER_S) * MAX_BLOCK_BYTES;

@@ -146,7 +146,7 @@ impl<'a> BatchTraffic<'a> {
 
     /// Returns the cores of a replica, which share its links, its disk and its NIC.
     fn cores(&self) -> f64 {
-        self.point.cores() as f64
+        self.point.cluster.cores as f64
     }
 
     /// Returns the copies of a batch that the busiest sender sends. It stands for the leader, which it is without relays.

@@ -220,7 +220,7 @@ const MAX_LINK_FRAMES: usize = 1 << 18;
 
 /// Returns the usual limit of a body, and for a chain one more batch of each replica.
 fn longest_block(point: &Point, usual: usize) -> usize {
-    usual + usize::from(point.cluster.protocol.is_chain()) * point.servers() * point.batch.bytes
+    usual + usize::from(point.cluster.protocol.is_chain()) * point.cluster.replicas * point.batch.bytes
 }
 
 /// Returns the most bytes in the answers to a batch, or in the versions that replicas exchange for it.

@@ -144,7 +144,7 @@ impl World {
             }
             streams.share_links(&bandwidth_owners);
             match point.nic() {
-                Some(nic) => streams.with_nics(nic, !is_unsteady, (0..nodes).map(|id| point.server_of(id)).collect()),
+                Some(nic) => streams.with_nics(nic, !is_unsteady, (0..nodes).map(|id| point.replica_of(id)).collect()),
                 None => streams,
             }
         });
@@ -270,7 +270,7 @@ impl World {
         // stay so for ever, and each frame would just miss a turn. No two real disks keep step.
         let drifts = self.point.cluster.groups > 1 && self.point.get(&BLOCKING);
         let drift_ns = if drifts { self.prng.below(1 + sync.ends.saturating_since(self.now) / DRIFT_PARTS) } else { 0 };
-        let first_core = &mut self.members[self.point.server_of(index)];
+        let first_core = &mut self.members[self.point.replica_of(index)];
         let wait_ns = first_core.writes_until.saturating_since(self.now);
         first_core.writes_until = self.now + wait_ns + sync.writing_ns;
         let ends = sync.ends + wait_ns + drift_ns;
@@ -462,7 +462,7 @@ impl Cluster for World {
         let [before, after] = &self.readings;
         let mut nodes: Vec<_> = after.iter().zip(before).map(|(after, before)| after.since(before)).collect();
         for (index, node) in nodes.iter_mut().enumerate() {
-            node.disk_ns = self.members[self.point.server_of(index)].disk_ns;
+            node.disk_ns = self.members[self.point.replica_of(index)].disk_ns;
         }
         for (node, member) in nodes.iter_mut().zip(self.members) {
             node.stalls = member.stalls;

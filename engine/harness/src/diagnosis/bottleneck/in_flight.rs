@@ -107,7 +107,7 @@ impl Evidence<'_> {
         };
         let unknown_ns =
             self.commit_ns().filter(|_| point.cluster.placement == Placement::Hosts).map_or(0.0, |[_, min_ns]| min_ns);
-        let fixed_ns = delay_ns + unknown_ns + node_ns * (point.servers() + 1) as f64;
+        let fixed_ns = delay_ns + unknown_ns + node_ns * (point.cluster.replicas + 1) as f64;
         let of_clients = of_clients.iter().filter(|_| !self.is_window_full());
         let all: Vec<&Used> = of_commit.iter().chain(of_clients).copied().flatten().collect();
         let follower = self.needed(|_, node| node.busy.filter(|_| node.role == NodeRole::Follower).unwrap_or_default());

@@ -48,7 +48,7 @@ impl Evidence<'_> {
     /// second that count of a replica's frames to one follower.
     fn between_replicas(&self, utilisation: Utilisation<'_>, max: &dyn Fn(usize) -> f64) -> Vec<Traffic> {
         let Self { point, .. } = self;
-        let copies = if point.is_sharded() { point.copies() } else { point.servers() - point.cluster.spares };
+        let copies = if point.is_sharded() { point.copies() } else { point.cluster.replicas - point.cluster.spares };
         let per_follower =
             |id: usize| self.measured.nodes.each[id].unstored.peer_bytes_per_s / copies.saturating_sub(1).max(1) as f64;
         if !self.routes.is_empty() {
@@ -184,7 +184,7 @@ impl Evidence<'_> {
     pub(super) fn ends(&self, from: usize, to: usize) -> String {
         let [from, to] = [from, to].map(|id| match id.checked_sub(self.point.replica_nodes()) {
             Some(client) => format!("client {client}"),
-            None => format!("replica {}", self.point.server_of(id)),
+            None => format!("replica {}", self.point.replica_of(id)),
         });
         format!("from {from} to {to}")
     }
@@ -194,14 +194,14 @@ impl Evidence<'_> {
         bandwidth.map_or(0.0, |bandwidth| self.sharing_cores(from, to) as f64 * bytes_per_s / bandwidth as f64)
     }
 
-    /// Returns the number of cores that use a link about as much as its own ends do. With few groups, only some cores of a server lead.
+    /// Returns the number of cores that use a link about as much as its own ends do. With few groups, only some cores of a replica lead.
     fn sharing_cores(&self, from: usize, to: usize) -> usize {
         let Self { point, .. } = self;
-        if point.cores() == 1 || !self.routes.is_empty() {
-            return point.cores();
+        if point.cluster.cores == 1 || !self.routes.is_empty() {
+            return point.cluster.cores;
         }
-        let server = point.server_of(if from < point.replica_nodes() { from } else { to });
-        self.serving().filter(|&(id, _)| point.server_of(id) == server).count().max(1)
+        let replica = point.replica_of(if from < point.replica_nodes() { from } else { to });
+        self.serving().filter(|&(id, _)| point.replica_of(id) == replica).count().max(1)
     }
 }
 

@@ -85,7 +85,7 @@ impl Evidence<'_> {
             NodeRole::Client => ("a client's NIC".into(), id - self.point.replica_nodes(), "Raise load.clients".into()),
             _ => (format!("{} NIC", self.owner(id)), id, FASTER_NIC.into()),
         };
-        let node = if nodes[id].role == NodeRole::Client { node } else { self.point.server_of(node) };
+        let node = if nodes[id].role == NodeRole::Client { node } else { self.point.replica_of(node) };
         let kind = if nodes[id].role == NodeRole::Client { "client" } else { "replica" };
         let verb = if direction == Direction::Sent { "sent" } else { "received" };
         let evidence = format!("{kind} {node} {verb} at {} of its NIC bandwidth of {bandwidth}/s", percent(share));

@@ -26,7 +26,7 @@ impl Evidence<'_> {
             if self.point.disk_of(id).bandwidth == self.point.cost.disk_bandwidth {
                 return Some(used(evidence, "Use a faster disk (cost.disk_bandwidth)"));
             }
-            let id = self.point.server_of(id);
+            let id = self.point.replica_of(id);
             return Some(used(evidence, &format!("Use a faster disk for replica {id} (disk_bandwidth in [[disks]])")));
         }
         let measured = self.measured;
@@ -91,8 +91,8 @@ impl Evidence<'_> {
     /// The advice for a saturated CPU names `cluster.cores` only if this is false, and the config allows more cores.
     fn has_idle_siblings(&self, id: usize) -> bool {
         let busy = |id: usize| self.measured.nodes.each[id].busy.unwrap_or_default();
-        let all: f64 = (0..self.point.cores()).map(|core| busy(self.point.node_on(core, id))).sum();
-        all - busy(id) < MAX_IDLE_SHARE * busy(id) * (self.point.cores() - 1) as f64
+        let all: f64 = (0..self.point.cluster.cores).map(|core| busy(self.point.node_on(core, id))).sum();
+        all - busy(id) < MAX_IDLE_SHARE * busy(id) * (self.point.cluster.cores - 1) as f64
     }
 
     pub(super) fn quota(&self) -> Option<Bottleneck> {

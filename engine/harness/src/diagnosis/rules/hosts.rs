@@ -45,7 +45,7 @@ pub(crate) const LOOSE_CLOCKS: WarningKind = warning(
 
 fn shared_hosts(Repetition { point, measured, .. }: &Repetition<'_>) -> Option<String> {
     let hosts = measured.hosts.as_ref()?;
-    let places = &hosts.places[..point.servers()];
+    let places = &hosts.places[..point.cluster.replicas];
     let count = (0..places.len()).filter(|&id| !places[..id].contains(&places[id])).count();
     (count < places.len()).then(|| {
         format!(
@@ -61,7 +61,7 @@ fn shared_hosts(Repetition { point, measured, .. }: &Repetition<'_>) -> Option<S
 fn local_client(Repetition { point, measured, .. }: &Repetition<'_>) -> Option<String> {
     let hosts = measured.hosts.as_ref()?;
     let node = beside_clients(point, hosts).find(|&node| has_served(point, measured, node))?;
-    let (host, replica) = (&hosts.names[node], point.server_of(node));
+    let (host, replica) = (&hosts.names[node], point.replica_of(node));
     Some(format!("replica {replica} served a client on its own host, {host}, without the network; {}", remedy(point)))
 }
 

@@ -25,7 +25,7 @@ pub(crate) const MORE_PROPOSERS: WarningKind = warning(
 fn livelock(Repetition { point, measured, .. }: &Repetition<'_>) -> Option<String> {
     let (rounds, slots) = (measured.together.rounds, measured.busiest.slots);
     let timeouts = measured.window_ns / point.cluster.election_timeout.as_nanos() as u64 + 1;
-    let explained = timeouts * point.servers() as u64 * u64::from(point.cluster.groups);
+    let explained = timeouts * point.cluster.replicas as u64 * u64::from(point.cluster.groups);
     (rounds > explained + MAX_ROUNDS_PER_SLOT * slots).then(|| {
         format!(
             "{} rounds of phase 1, one every {}, decided {} slots, with a cluster.backoff of {}; raise it",

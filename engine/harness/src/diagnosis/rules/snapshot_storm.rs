@@ -22,7 +22,7 @@ fn snapshot_storm(repetition: &Repetition<'_>) -> Option<String> {
     let Repetition { point, measured, record, .. } = repetition;
     let stall = measured.stalls.iter().find(|stall| stall.cause == StallCause::SnapshotWrite)?;
     let is_behind = record.errors > 0 || record.is_overloaded() || repetition.is_overloaded();
-    let is_repeated = stall.count > point.servers() as u64;
+    let is_repeated = stall.count > point.cluster.replicas as u64;
     if record.faults.is_empty() || early_overload(repetition).is_some() || !is_behind || !is_repeated {
         return None;
     }

@@ -40,7 +40,7 @@ fn slow_recovery(point: &Point, measured: &Measured) -> Option<String> {
 /// Warns if a replica is so far from the first leader that it gets fewer slots than are committed.
 fn far_follower(point: &Point, measured: &Measured) -> Option<String> {
     let leader = point.first_leader(0).filter(|_| !point.is_sharded())?;
-    let followers = (0..point.servers()).filter(|&id| id != leader);
+    let followers = (0..point.cluster.replicas).filter(|&id| id != leader);
     let (round_trip, follower) = followers.map(|id| (point.round_trip(leader, id, 1), id)).max()?;
     let most = (FOLLOWER_WINDOWS * point.batch.window).min(FOLLOWER_SLOTS) as f64 / round_trip.as_secs_f64();
     let committed = measured.busiest.slots as f64 * 1e9 / measured.window_ns as f64 / f64::from(point.cluster.groups);

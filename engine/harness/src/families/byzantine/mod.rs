@@ -93,7 +93,7 @@ fn conflict(point: &Point) -> Option<Conflict> {
         }
         ByzantineName::Twins if point.voters() < 3 => (
             &REPLICAS,
-            format!("{}: too few for two honest voters to disagree", point.servers()),
+            format!("{}: too few for two honest voters to disagree", point.cluster.replicas),
             "use at least 3 voters",
         ),
         _ if point.has_transactions() => (&MACHINE, format!("\"{}\"", point.cluster.machine), "use \"null\" or \"kv\""),

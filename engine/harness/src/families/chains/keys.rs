@@ -40,7 +40,7 @@ table! {
 /// Returns the share of the whole weight that replica 0 has.
 pub(super) fn first_share(point: &Point) -> f64 {
     let weight = point.get::<u64>(&WEIGHT) as f64;
-    weight / (weight + (point.servers() - 1) as f64)
+    weight / (weight + (point.cluster.replicas - 1) as f64)
 }
 
 fn is_chain(protocol: &str) -> bool {

@@ -6,18 +6,18 @@ use quorumbench_node::virtual_time::nics::nic_ns;
 use quorumbench_protocols::Head;
 use quorumbench_protocols::gossip::broadcast::{BroadcastUpdate, Broadcaster};
 
-use super::keys::{IDONTWANT, MAX_MESSAGE, MESSAGE_CPU, ORIGIN_FANOUT, SEND_ORDER, SIGNING, STYLE, VALIDATION};
-use super::settings::{EagerStyle, SendOrder, StyleChoice};
+use super::conflicts::links::trip;
+use super::keys::{IDONTWANT, MAX_MESSAGE, MESSAGE_CPU, ORIGIN_FANOUT, SEND_ORDER, SIGNING, VALIDATION};
+use super::settings::{Gossip, SendOrder, Style};
 use crate::spec::Point;
 use crate::spec::keys::{DURATION, WARMUP};
 use crate::trials::nics::NicRules;
 
 /// The settings of a point whose nodes are [`Broadcaster`]s.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct Broadcast<'a> {
     pub(super) point: &'a Point,
-    /// `None` if nodes send in rounds.
-    pub(super) eager: Option<EagerStyle>,
+    pub(super) gossip: Gossip,
     pub(super) origin_fanout: usize,
     pub(super) signing: Duration,
     pub(super) validation: Duration,
@@ -42,7 +42,7 @@ impl<'a> Broadcast<'a> {
     pub(super) fn of(point: &'a Point) -> Option<Self> {
         let broadcast = Self {
             point,
-            eager: point.get::<StyleChoice>(&STYLE).eager,
+            gossip: Gossip::of(point),
             origin_fanout: point.get(&ORIGIN_FANOUT),
             signing: point.get(&SIGNING),
             validation: point.get(&VALIDATION),
@@ -51,35 +51,40 @@ impl<'a> Broadcast<'a> {
             max_message: point.get(&MAX_MESSAGE),
             rate: point.is_stream().then(|| point.load.arrival.rate().unwrap_or_default()),
         };
-        (broadcast.eager.is_some() || broadcast.max_message.is_some() || broadcast.rate.is_some()).then_some(broadcast)
+        (broadcast.is_eager() || broadcast.max_message.is_some() || broadcast.rate.is_some()).then_some(broadcast)
+    }
+
+    /// Returns whether nodes forward at once. Otherwise they send in rounds.
+    pub(super) fn is_eager(&self) -> bool {
+        self.gossip.style.is_eager()
     }
 
     pub(super) fn is_mesh(&self) -> bool {
-        self.eager == Some(EagerStyle::Mesh)
+        self.gossip.style == Style::Mesh
     }
 
     /// Returns the bytes that an update takes in a message.
     pub(super) fn entry_bytes(&self) -> usize {
-        BroadcastUpdate::PREFIX_BYTES + self.point.gossip.payload
+        BroadcastUpdate::PREFIX_BYTES + self.gossip.payload
     }
 
     /// Returns the most updates in a message.
     pub(super) fn updates_per_message(&self) -> usize {
         let room = self.max_message.map_or(Broadcaster::MAX_USUAL_BODY, |bytes| bytes.saturating_sub(Head::BYTES));
-        if self.eager.is_some() { 1 } else { (room / self.entry_bytes()).max(1) }
+        if self.is_eager() { 1 } else { (room / self.entry_bytes()).max(1) }
     }
 
     /// Returns how often a node sends an update.
     pub(super) fn copies(&self) -> f64 {
-        let gossip = &self.point.gossip;
+        let gossip = &self.gossip;
         // Eager push never goes back to the sender.
-        let others = self.peers() - usize::from(self.eager.is_some());
+        let others = self.peers() - usize::from(self.is_eager());
         (gossip.fanout.min(others).max(1) * gossip.k) as f64
     }
 
     /// Returns the number of nodes that a node may talk to.
     pub(super) fn peers(&self) -> usize {
-        if self.point.gossip.is_partial() { self.point.gossip.view_size } else { self.point.cluster.nodes - 1 }
+        if self.gossip.is_partial() { self.gossip.view_size } else { self.point.cluster.nodes - 1 }
     }
 
     /// Returns the updates a second at which the first resource of the config is full; `None` if it limits none.
@@ -88,7 +93,7 @@ impl<'a> Broadcast<'a> {
     /// 1,250,000 / (5 × 1,170) = 214 updates per second. Nodes that an update misses do not forward it, so the real
     /// maximum can be higher: a fan-out of 2 misses a fifth of the nodes, and carries a quarter more.
     pub(super) fn capacity(&self) -> Option<f64> {
-        let gossip = &self.point.gossip;
+        let gossip = &self.gossip;
         let per_message = self.updates_per_message() as f64;
         let message = Head::BYTES + self.updates_per_message() * self.entry_bytes();
         let messages = self.copies() / per_message;
@@ -112,14 +117,14 @@ impl<'a> Broadcast<'a> {
 
     /// Estimates the time from the start of an update until its last copy has arrived, without other load.
     pub(super) fn spreading_time(&self) -> Duration {
-        let gossip = &self.point.gossip;
+        let gossip = &self.gossip;
         let branching = (self.copies() / gossip.k as f64).max(2.0);
         let hops = (self.point.cluster.nodes as f64).log(branching).ceil() + 3.0;
-        let round = if self.eager.is_some() { Duration::ZERO } else { gossip.interval };
+        let round = if self.is_eager() { Duration::ZERO } else { gossip.interval };
         let work = self.validation + self.message_cpu.mul_f64(self.copies() + 1.0);
         let copy_ns = self.point.nic().map_or(0, |nic| nic_ns(self.entry_bytes() as u64, nic));
         let publishing = self.signing + (Duration::from_nanos(copy_ns) + self.message_cpu) * self.origin_fanout as u32;
-        publishing + (self.point.gossip_trip() + work + round).mul_f64(hops) + round * gossip.k as u32
+        publishing + (trip(self.point) + work + round).mul_f64(hops) + round * gossip.k as u32
     }
 
     pub(super) fn phases(&self) -> StreamPhases {

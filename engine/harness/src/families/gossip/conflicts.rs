@@ -1,7 +1,7 @@
 //! `[gossip]`: combinations of settings that are refused.
 
 mod broadcasts;
-mod links;
+pub(super) mod links;
 mod newcomers;
 mod takes;
 mod trips;
@@ -65,13 +65,13 @@ fn machines_fit(point: &Point) -> Option<Conflict> {
 
 /// Requires enough other nodes to choose from: the partners of one cycle are distinct.
 fn partners_exist(point: &Point) -> Option<Conflict> {
-    let (gossip, nodes) = (&point.gossip, point.cluster.nodes);
+    let (gossip, nodes) = (&Gossip::of(point), point.cluster.nodes);
     let others = nodes - 1;
     let (key, many, most, why) = if gossip.is_partial() && gossip.view_size > others {
         (&VIEW_SIZE, gossip.view_size, others, "there are")
     } else if gossip.view == View::Partial && gossip.fanout > gossip.view_size {
         (&FANOUT, gossip.fanout, gossip.view_size, "a view has")
-    } else if gossip.style.chooses_partners() && gossip.fanout > others {
+    } else if gossip.style.has_fanout() && gossip.fanout > others {
         (&FANOUT, gossip.fanout, others, "a node has")
     } else {
         return None;
@@ -86,7 +86,7 @@ fn partners_exist(point: &Point) -> Option<Conflict> {
 
 /// Requires uniform partners for an unlimited hunt, which takes any node that accepts.
 fn hunts_are_uniform(point: &Point) -> Option<Conflict> {
-    let gossip = &point.gossip;
+    let gossip = Gossip::of(point);
     let key = if gossip.view == View::Partial { &VIEW } else { &PARTNERS };
     let value = if gossip.view == View::Partial { gossip.view.name() } else { gossip.partners.name() };
     let is_uniform = gossip.partners == PartnerChoice::Uniform && gossip.view == View::Full;
@@ -100,7 +100,7 @@ fn hunts_are_uniform(point: &Point) -> Option<Conflict> {
 /// Requires nodes to push if they choose partners by whom they sent the update to: a node that only pulls sends to nobody it
 /// chose.
 fn senders_push(point: &Point) -> Option<Conflict> {
-    let Gossip { style, exchange, partners, .. } = point.gossip;
+    let Gossip { style, exchange, partners, .. } = Gossip::of(point);
     (partners.remembers() && style.has_contacts() && !exchange.pushes()).then(|| Conflict {
         keys: [&PARTNERS, &EXCHANGE],
         message: format!("{PARTNERS} \"{partners}\" with {EXCHANGE} \"{exchange}\": a node that only pulls sends its partners no update"),
@@ -111,7 +111,7 @@ fn senders_push(point: &Point) -> Option<Conflict> {
 /// Allows only one update if partners depend on where it came from or went: several updates share contacts but take
 /// different paths.
 fn one_is_remembered(point: &Point) -> Option<Conflict> {
-    let Gossip { rumors, partners, .. } = point.gossip;
+    let Gossip { rumors, partners, .. } = Gossip::of(point);
     (partners.remembers() && rumors > 1).then(|| Conflict {
         keys: [&PARTNERS, &RUMORS],
         message: format!(
@@ -124,7 +124,7 @@ fn one_is_remembered(point: &Point) -> Option<Conflict> {
 
 /// Requires a square number of nodes for a grid, and full views for partners at a distance, because views know no positions.
 fn places_exist(point: &Point) -> Option<Conflict> {
-    let (Gossip { partners, view, .. }, nodes) = (&point.gossip, point.cluster.nodes);
+    let (Gossip { partners, view, .. }, nodes) = (&Gossip::of(point), point.cluster.nodes);
     let side = nodes.isqrt();
     if partners.is_spatial() && *view == View::Partial {
         return Some(Conflict {
@@ -144,7 +144,7 @@ fn places_exist(point: &Point) -> Option<Conflict> {
 /// single one. Of 20 overlays of 10,000 nodes, 6 were partitioned with views of 3 and 30, and none with 4 and 8. With a
 /// passive view smaller than the active one, half of them or more were.
 fn views_hold_together(point: &Point) -> Option<Conflict> {
-    let (gossip, nodes) = (&point.gossip, point.cluster.nodes);
+    let (gossip, nodes) = (&Gossip::of(point), point.cluster.nodes);
     let (active, passive) = (gossip.view_size, gossip.passive_size);
     let least = if nodes > MAX_OF_THREE { 4 } else { 3 };
     // Nodes of the active view are never in the passive one.
@@ -168,7 +168,7 @@ const MAX_OF_THREE: usize = 1_000;
 const MAX_PASSIVE: usize = 5;
 
 fn views_fit(point: &Point) -> Option<Conflict> {
-    let (gossip, nodes) = (&point.gossip, point.cluster.nodes);
+    let (gossip, nodes) = (&Gossip::of(point), point.cluster.nodes);
     let size = gossip.view_size + gossip.passive_size;
     (gossip.is_partial() && nodes > MAX_VIEWED / size).then(|| Conflict {
         keys: [&NODES, &PASSIVE_SIZE],
@@ -179,7 +179,7 @@ fn views_fit(point: &Point) -> Option<Conflict> {
 
 /// Bounds the memory for several updates: each has its own bits and counters on every node.
 fn rumors_fit(point: &Point) -> Option<Conflict> {
-    let (rumors, nodes) = (point.gossip.rumors, point.cluster.nodes);
+    let (rumors, nodes) = (Gossip::of(point).rumors, point.cluster.nodes);
     (rumors > 1 && nodes > MAX_SPREAD / rumors).then(|| Conflict {
         keys: [&NODES, &RUMORS],
         message: format!("{NODES} {nodes} with {RUMORS} {rumors} take several GiB for each thread"),
@@ -192,7 +192,7 @@ const MAX_SPREAD: usize = 1 << 29;
 
 /// Requires a cycle over a real transport to be long enough for the few trips of a contact.
 fn cycles_hold_trips(point: &Point) -> Option<Conflict> {
-    let (interval, transport) = (point.gossip.interval, point.cluster.transport);
+    let (interval, transport) = (Gossip::of(point).interval, point.cluster.transport);
     let is_real = !matches!(transport, TransportName::Population | TransportName::Sim);
     (is_real && interval < SHORTEST).then(|| Conflict {
         keys: [&INTERVAL, &TRANSPORT],

@@ -5,7 +5,9 @@ use std::time::{Duration, Instant};
 
 use super::broadcast::Broadcast;
 use super::conflicts::conflict;
+use super::conflicts::links::{trip, uses_links};
 use super::hosts;
+use super::settings::Gossip;
 use super::simulation::simulate;
 use crate::host::cores;
 use crate::spec::keys::{DELAY, LOSS, TRANSPORT};
@@ -22,9 +24,10 @@ pub(super) fn of_trials(point: &Point) -> Option<Duration> {
         // A grid needs a square number of nodes.
         sample.cluster.nodes = ((point.cluster.nodes as f64 / excess) as usize).max(4).isqrt().pow(2);
     }
-    let threads = cores().min(point.gossip.trials);
+    let trials = Gossip::of(point).trials;
+    let threads = cores().min(trials);
     let each = (MIN_SAMPLE_TIME.div_duration_f64(takes(&sample)) as usize).max(1);
-    let sample = sample.with_trials(point.gossip.trials.min(threads * each));
+    let sample = sample.with_trials(trials.min(threads * each));
     if conflict(&sample).is_some() {
         return None;
     }
@@ -49,22 +52,22 @@ pub(super) fn of_stream(point: &Point) -> Option<Duration> {
 /// Says so if a population would answer a long run far sooner.
 pub(super) fn notes(spec: &Spec) -> Vec<String> {
     let (mut simulated, mut as_population) = (Duration::ZERO, Duration::ZERO);
-    let mut has_links = false;
+    let mut omits_links = false;
     for point in spec.points().iter().filter(|point| point.cluster.protocol.is_gossip() && point.is_virtual()) {
         let mut population = point.clone();
         population.cluster.transport = TransportName::Population;
         // A delay hardly matters while a contact fits into the second half of its round.
-        if conflict(&population).is_none() && 6 * point.gossip_trip() <= point.gossip.interval {
+        if conflict(&population).is_none() && 6 * trip(point) <= Gossip::of(point).interval {
             simulated += takes(point) * spec.run().repetitions as u32;
             as_population += takes(&population) * spec.run().repetitions as u32;
-            has_links |= point.gossips_over_links();
+            omits_links |= uses_links(point);
         }
     }
     if simulated < LONG_RUN || simulated < 5 * as_population {
         return Vec::new();
     }
     let links =
-        if has_links { format!(". It has no {DELAY}, and `gossip.loss` in place of {LOSS}") } else { String::new() };
+        if omits_links { format!(". It has no {DELAY}, and `gossip.loss` in place of {LOSS}") } else { String::new() };
     vec![format!(
         "this is a long run, which {TRANSPORT} \"population\" would answer many times sooner under the same rules: \
          --set transport=population{links}"
@@ -76,7 +79,7 @@ fn scaled(elapsed: Duration, sample: &Point, point: &Point) -> Duration {
 }
 
 fn takes(point: &Point) -> Duration {
-    point.gossip.takes(point)
+    Gossip::of(point).takes(point)
 }
 
 /// The estimated time of a sample on each core.

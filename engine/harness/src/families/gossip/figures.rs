@@ -1,6 +1,7 @@
 //! Figures of epidemics.
 
 use super::results::EPIDEMIC_SCHEMA;
+use super::settings::Gossip;
 use crate::figures::Scale::{Bytes, Number, Share, Time};
 use crate::figures::{Curve, Figure, Growth, Needs, ON_REQUEST, ResultKind, Table, TradeOff, less, more};
 use crate::registry::Requirement;
@@ -93,7 +94,7 @@ const GOSSIPS: Requirement = Requirement {
 };
 const HAS_NEWCOMERS: Requirement = Requirement {
     text: "gossip.newcomers",
-    is_met: |point| point.cluster.protocol.is_gossip() && point.gossip.newcomers > 0,
+    is_met: |point| point.cluster.protocol.is_gossip() && Gossip::of(point).newcomers > 0,
 };
 
 #[rustfmt::skip]

@@ -5,13 +5,13 @@ mod conflicts;
 mod duration;
 pub mod epidemic;
 mod figures;
-pub(crate) mod hosts;
-mod keys;
+pub mod hosts;
+pub mod keys;
 mod notes;
 pub mod population;
 pub mod results;
 mod run;
-pub(crate) mod settings;
+pub mod settings;
 mod simulation;
 mod stream;
 mod warnings;
@@ -41,7 +41,7 @@ pub(super) static FAMILY: Family = Family {
     },
     trials: Some(Trials {
         count: &keys::TRIALS,
-        estimate: |point| point.gossip.takes(point),
+        estimate: |point| settings::Gossip::of(point).takes(point),
         faults: "its faults are `gossip.crash` and `gossip.loss`",
         serve_host: Some(serve::<hosts::Progress>),
         #[cfg(feature = "fuzzing")]

@@ -4,6 +4,7 @@ use quorumbench_node::virtual_time::nics::PACKET_BYTES;
 
 use super::duration;
 use super::figures::TRADE_OFF;
+use super::settings::Gossip;
 use crate::figures::TradeOff;
 use crate::spec::keys::LOSS;
 use crate::spec::{Point, Spec};
@@ -20,7 +21,7 @@ pub(super) fn notes(spec: &Spec) -> Vec<String> {
              SLO should limit too"
         ));
     }
-    if any(|point| point.network.usual.loss > 0.0 && point.gossip.payload as u64 > PACKET_BYTES) {
+    if any(|point| point.network.usual.loss > 0.0 && Gossip::of(point).payload as u64 > PACKET_BYTES) {
         notes.push(format!(
             "{LOSS} drops whole messages of gossip, however many packets they have; TCP would instead send lost packets again, \
              and slow down"

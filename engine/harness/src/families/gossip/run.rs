@@ -8,6 +8,7 @@ use serde_json::Value as Json;
 use super::keys::{INTERVAL, UPDATE_RATE};
 use super::population::{Summary, TrialProgress};
 use super::results::{EPIDEMIC_SCHEMA, EpidemicLine};
+use super::settings::Gossip;
 use super::simulation::simulate;
 use super::{duration, hosts, warnings};
 use crate::cluster::DriveError;
@@ -35,10 +36,11 @@ impl Runner for Epidemics {
 }
 
 fn measure(job: &mut Job<'_>, point: &Point) -> Result<EpidemicLine, DriveError> {
+    let gossip = Gossip::of(point);
     let Job { point_run: PointRun { seed, repetition, .. }, interrupted, ref mut observer, .. } = *job;
     let mut is_told = false;
     let progress = &mut |so_far: TrialProgress| {
-        observer.trials(so_far.finished, point.gossip.trials);
+        observer.trials(so_far.finished, gossip.trials);
         if so_far.split > 0 && !std::mem::replace(&mut is_told, true) {
             observer.warn(&split_view(so_far.split, so_far.finished).to_string());
         }
@@ -52,11 +54,11 @@ fn measure(job: &mut Job<'_>, point: &Point) -> Result<EpidemicLine, DriveError>
         }
     };
     let (real, hosts) = costs.map_or((None, None), |costs| (Some(costs.real), costs.machines));
-    let timed = timed.at_update_rate(&point.gossip, point.get(&UPDATE_RATE));
+    let timed = timed.at_update_rate(&gossip, point.get(&UPDATE_RATE));
     let mut warnings = warnings::warnings(point, real.as_ref());
     warnings.extend(warnings::nic_too_slow(point, &timed));
     let split = epidemic.split.filter(|&split| split > 0).map(|split| split_view(split, epidemic.trials));
-    let clocks = hosts.as_ref().and_then(|hosts| hosts.warning(point.gossip.interval, &INTERVAL));
+    let clocks = hosts.as_ref().and_then(|hosts| hosts.warning(gossip.interval, &INTERVAL));
     let warnings: Vec<_> = split.into_iter().chain(warnings).chain(clocks).collect();
     Ok(EpidemicLine {
         schema: EPIDEMIC_SCHEMA.into(),

@@ -3,15 +3,13 @@
 use std::time::Duration;
 
 use quorumbench_protocols::gossip::{Acts, Exchange, Interest, Judging, Pulls, Stop, Toss};
-use serde::{Deserialize, Serialize};
 
-use crate::registry::flattened;
-use crate::spec::keys::value::FromValue;
+use super::keys;
 use crate::spec::settings::names::{choices, names};
-use crate::spec::{Choice, Rounds, Value};
+use crate::spec::{Point, Rounds};
 
 /// Rules by which an update spreads.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq)]
 #[expect(clippy::struct_excessive_bools, reason = "each is a key of the config")]
 pub struct Gossip {
     /// Algorithm.
@@ -52,19 +50,14 @@ pub struct Gossip {
     /// Share of the nodes that join in a cycle.
     pub join: f64,
     /// Nodes that are absent at first.
-    #[serde(default)]
     pub newcomers: usize,
     /// Cycles after which they join.
-    #[serde(default)]
     pub newcomers_after: usize,
     /// Cycles between a node's contacts of anti-entropy beside its rumors; 0 for none.
-    #[serde(default)]
     pub anti_entropy_every: usize,
     /// An update from such a contact becomes a rumor again.
-    #[serde(default)]
     pub redistribute: bool,
     /// Traffic includes digests.
-    #[serde(default)]
     pub count_digests: bool,
     /// Contacts that a node accepts in a cycle; `None` for unlimited.
     pub connection_limit: Option<usize>,
@@ -93,6 +86,51 @@ pub struct Gossip {
 }
 
 impl Gossip {
+    /// Reads the settings of a point.
+    pub fn of(point: &Point) -> Self {
+        let mut gossip = Self {
+            style: point.get(&keys::STYLE),
+            exchange: point.get(&keys::EXCHANGE),
+            interest: point.get(&keys::INTEREST),
+            stop: point.get(&keys::STOP),
+            k: point.get(&keys::K),
+            fanout: point.get(&keys::FANOUT),
+            partners: point.get(&keys::PARTNERS),
+            exponent: point.get(&keys::EXPONENT),
+            view: point.get(&keys::VIEW),
+            view_size: point.get(&keys::VIEW_SIZE),
+            passive_size: point.get(&keys::PASSIVE_SIZE),
+            broadcasts: point.get(&keys::BROADCASTS),
+            graft_timeout: point.get(&keys::GRAFT_TIMEOUT),
+            rounds: point.get(&keys::ROUNDS),
+            latency: point.get(&keys::LATENCY),
+            rumors: point.get(&keys::RUMORS),
+            crash: point.get(&keys::CRASH),
+            join: point.get(&keys::JOIN),
+            newcomers: point.get(&keys::NEWCOMERS),
+            newcomers_after: point.get(&keys::NEWCOMERS_AFTER),
+            anti_entropy_every: point.get(&keys::ANTI_ENTROPY_EVERY),
+            redistribute: point.get(&keys::REDISTRIBUTE),
+            count_digests: point.get(&keys::COUNT_DIGESTS),
+            connection_limit: point.get(&keys::CONNECTION_LIMIT),
+            hunt_limit: point.get(&keys::HUNT_LIMIT),
+            minimize: point.get(&keys::MINIMIZE),
+            judging: point.get(&keys::JUDGING),
+            reset: point.get(&keys::RESET),
+            pulls: point.get(&keys::PULLS),
+            toss: point.get(&keys::TOSS),
+            acts: point.get(&keys::ACTS),
+            interval: point.get(&keys::INTERVAL),
+            trials: point.get(&keys::TRIALS),
+            payload: point.get(&keys::GOSSIP_PAYLOAD),
+            loss: point.get(&keys::GOSSIP_LOSS),
+        };
+        if gossip.style.is_eager() {
+            gossip.push_eagerly();
+        }
+        gossip
+    }
+
     /// Returns whether nodes run anti-entropy, alone or beside rumors.
     pub fn has_digests(&self) -> bool {
         self.style == Style::AntiEntropy || self.anti_entropy_every > 0
@@ -105,12 +143,12 @@ impl Gossip {
     }
 
     /// Sets the rules that follow from eager push, whose keys have no effect there.
-    pub(super) fn push_eagerly(&mut self, style: EagerStyle) {
+    fn push_eagerly(&mut self) {
         self.interest = Interest::Blind;
         self.k = 1;
         // There are no rounds. Hosts look this often whether a trial is over.
         self.interval = Duration::from_millis(50);
-        if style == EagerStyle::Mesh {
+        if self.style == Style::Mesh {
             self.view = View::Partial;
             self.fanout = self.view_size;
         }
@@ -131,13 +169,7 @@ names! {
         MedianCounter = "median-counter":
             "each node calls another, and both send the update, until counters show that it is old",
         Plumtree = "plumtree": "a spanning tree of the overlay carries the update, and the other links announce it",
-    }
-}
-
-names! {
-    /// Algorithm in which a node forwards an update as soon as it arrives.
-    EagerStyle {
-        Push = "eager-push": "each node forwards the update at once, to fanout random nodes",
+        EagerPush = "eager-push": "each node forwards the update at once, to fanout random nodes",
         Mesh = "mesh": "each node forwards the update at once to its peers in an overlay, as in libp2p's gossipsub",
     }
 }
@@ -150,25 +182,22 @@ names! {
     }
 }
 
-/// A value of `gossip.style`. [`Style`] is released, and has no variants for eager push: there it is a rumor that is sent once.
-#[derive(Clone, Copy, Debug)]
-pub(super) struct StyleChoice {
-    pub(super) style: Style,
-    pub(super) eager: Option<EagerStyle>,
-}
-
-impl StyleChoice {
-    pub(super) const CHOICES: &[Choice] = flattened!(Choice, [Style::CHOICES, EagerStyle::CHOICES]);
-}
-
-impl FromValue for StyleChoice {
-    fn from_value(value: &Value) -> Option<Self> {
-        let eager = EagerStyle::from_value(value);
-        Some(Self { style: if eager.is_some() { Style::Rumor } else { Style::from_value(value)? }, eager })
-    }
-}
-
 impl Style {
+    /// Returns whether a node forwards an update as soon as it arrives, and only then.
+    pub const fn is_eager(self) -> bool {
+        matches!(self, Self::EagerPush | Self::Mesh)
+    }
+
+    /// Returns whether a node spreads an update until it loses interest, which with eager push it does at once.
+    pub const fn is_rumor(self) -> bool {
+        matches!(self, Self::Rumor) || self.is_eager()
+    }
+
+    /// Returns whether the config sets the number of a node's partners.
+    pub const fn has_fanout(self) -> bool {
+        self.chooses_partners() || matches!(self, Self::EagerPush)
+    }
+
     /// Returns whether each node chooses partners in each of its cycles.
     pub const fn chooses_partners(self) -> bool {
         matches!(self, Self::AntiEntropy | Self::Rumor | Self::MedianCounter)

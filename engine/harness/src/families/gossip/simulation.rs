@@ -3,7 +3,9 @@
 use std::sync::atomic::AtomicBool;
 
 use super::broadcast::Broadcast;
+use super::conflicts::links::uses_links;
 use super::population::{self, Summary, TrialProgress};
+use super::settings::Gossip;
 use super::{epidemic, hosts};
 use crate::cluster::DriveError;
 use crate::host::cores;
@@ -16,10 +18,10 @@ pub(super) fn simulate(
     interrupted: &AtomicBool,
     progress: &mut dyn FnMut(TrialProgress),
 ) -> Result<Summary, DriveError> {
-    let (nodes, gossip) = (point.cluster.nodes, &point.gossip);
+    let (nodes, gossip) = (point.cluster.nodes, &Gossip::of(point));
     if point.cluster.transport == TransportName::Population {
         population::summary(nodes, gossip, seed, cores(), interrupted, progress).ok_or(DriveError::Interrupted)
-    } else if point.gossips_over_links() || Broadcast::of(point).is_some() {
+    } else if uses_links(point) || Broadcast::of(point).is_some() {
         hosts::in_virtual_time(point, seed, cores(), interrupted, progress)
     } else {
         epidemic::summary(nodes, gossip, seed, cores(), interrupted, progress).ok_or(DriveError::Interrupted)

@@ -95,7 +95,7 @@ impl Prober for Streams {
     fn guess(&self, point: &Point) -> f64 {
         let broadcast = settings(point);
         let of_workers = USUAL_COPIES_PER_S / (broadcast.copies() * point.cluster.nodes as f64);
-        let of_workers = of_workers / (1.0 + point.gossip.payload as f64 / BYTES_LIKE_A_COPY);
+        let of_workers = of_workers / (1.0 + broadcast.gossip.payload as f64 / BYTES_LIKE_A_COPY);
         match broadcast.capacity() {
             Some(capacity) if point.is_virtual() || capacity < of_workers => capacity,
             _ => of_workers,
@@ -138,7 +138,7 @@ fn measure(
         transactions: None,
     };
     let mut result = result(&broadcast, seed, &counts, &recording, real.as_ref());
-    result.warnings.extend(hosts.as_ref().and_then(|hosts| hosts.warning(point.gossip.interval, &INTERVAL)));
+    result.warnings.extend(hosts.as_ref().and_then(|hosts| hosts.warning(broadcast.gossip.interval, &INTERVAL)));
     let reached = (counts.published + recording.response.len()) as f64 / counts.published as f64;
     let own = StreamLine {
         residue: (result.errors == 0 && counts.published > 0).then(|| 1.0 - reached / point.cluster.nodes as f64),
@@ -173,8 +173,8 @@ fn measure(
 /// Returns whether the share of the window's updates that was `completed` is too low for a sustained rate. The work under way
 /// differs between the window's ends like a Poisson count, and by up to a round.
 fn misses_more_than_by_chance(broadcast: &Broadcast<'_>, result: &PointRecord, completed: f64) -> bool {
-    let gossip = &broadcast.point.gossip;
-    let round_s = if broadcast.eager.is_some() { 0.0 } else { gossip.interval.as_secs_f64() };
+    let gossip = &broadcast.gossip;
+    let round_s = if broadcast.is_eager() { 0.0 } else { gossip.interval.as_secs_f64() };
     let under_way = result.completed_per_s * (result.response_ns.mean / 1e9 + gossip.k as f64 * round_s);
     let by_chance = 1.0 + 3.0 * (2.0 * under_way).sqrt() + result.completed_per_s * round_s;
     completed < SUSTAINED && (1.0 - completed) * result.commands as f64 > by_chance
@@ -259,7 +259,7 @@ fn utilisations(broadcast: &Broadcast<'_>, counts: &StreamCounts) -> Vec<(f64, B
     }
     if broadcast.max_message.is_some() {
         let room = broadcast.updates_per_message();
-        let most = (room * point.gossip.fanout) as f64 / point.gossip.interval.as_secs_f64();
+        let most = (room * broadcast.gossip.fanout) as f64 / broadcast.gossip.interval.as_secs_f64();
         let evidence = |share| format!("a round has room for {room} updates, and {share} of it was used");
         let remedy = "Raise gossip.max_message, or lower gossip.interval or gossip.k".into();
         add(
@@ -273,9 +273,7 @@ fn utilisations(broadcast: &Broadcast<'_>, counts: &StreamCounts) -> Vec<(f64, B
     let evidence = |share| format!("a node used {share} of a core");
     let remedy = match () {
         () if broadcast.message_cpu.is_zero() => "Use faster cores (gossip.validation, gossip.signing)",
-        () if broadcast.eager.is_some() => {
-            "Use faster cores (gossip.message_cpu, gossip.validation), or send fewer copies"
-        }
+        () if broadcast.is_eager() => "Use faster cores (gossip.message_cpu, gossip.validation), or send fewer copies",
         () => "Use faster cores (gossip.message_cpu), lower gossip.fanout, or put more updates into a message",
     };
     add(cpu_share(broadcast, counts), Resource::Cpu, "the nodes' CPUs", &evidence, remedy.into());

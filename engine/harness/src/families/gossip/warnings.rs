@@ -2,9 +2,9 @@
 
 use serde_json::Value as Json;
 
-use super::broadcast::Broadcast;
 use super::keys::{INTERVAL, UPDATE_RATE};
 use super::results::Timed;
+use super::settings::Gossip;
 use crate::diagnosis::doubts::{Found, Source, WarningKind, WarningSeverity, found, loss_or_violation, warning};
 use crate::diagnosis::rules::trials::{missed_cycles, of_trials};
 use crate::figures::Figure;
@@ -66,7 +66,7 @@ const REACH: &[&str] = &[
 /// Returns the warnings about a point on a real transport.
 pub(super) fn warnings(point: &Point, real: Option<&Real>) -> Vec<PointWarning> {
     let Some(real) = real else { return Vec::new() };
-    let is_eager = Broadcast::of(point).is_some_and(|broadcast| broadcast.eager.is_some());
+    let is_eager = Gossip::of(point).style.is_eager();
     let mut warnings = of_trials(real);
     // The workers of eager push and of a stream are late by their own load, which is what their times measure.
     if !is_eager && !point.is_stream() {

@@ -32,7 +32,7 @@ choices!(Confirm);
 
 /// Returns the rules of a point; `None` if it has another protocol.
 pub(super) fn rules(point: &Point) -> Option<NwrRules> {
-    let size = |key| point.get::<Option<usize>>(key).unwrap_or(majority(point.servers()));
+    let size = |key| point.get::<Option<usize>>(key).unwrap_or(majority(point.cluster.replicas));
     // A machine without reads needs no replica for them.
     let read = if point.cluster.machine == MachineName::Kv { size(&READ) } else { 1 };
     (point.cluster.protocol.name() == NAME).then(|| NwrRules::new(size(&WRITE), read, point.get(&CONFIRM)))
@@ -46,7 +46,7 @@ pub(super) fn is_quorum(point: &Point, replicas: PeerSet) -> bool {
 
 pub(super) fn conflict(point: &Point) -> Option<Conflict> {
     let NwrRules { write, read, confirm, .. } = rules(point)?;
-    let replicas = point.servers();
+    let replicas = point.cluster.replicas;
     if let Some((key, size)) = [(&WRITE, write), (&READ, read)].into_iter().find(|&(_, size)| size > replicas) {
         let message = format!("{key} {size} is more than {REPLICAS} {replicas}");
         return Some(Conflict { keys: [key, &REPLICAS], message, help: format!("it can be at most {replicas}") });

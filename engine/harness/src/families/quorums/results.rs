@@ -129,7 +129,7 @@ fn findings(point: &Point, measured: &Measured, check: bool) -> Result<Option<Fi
 
 /// Returns true if each read quorum has a replica with every completed write. A fault may take that copy, since there is no log.
 fn overlaps(point: &Point, rules: NwrRules) -> bool {
-    rules.write + rules.read > point.servers() && point.faults().is_empty()
+    rules.write + rules.read > point.cluster.replicas && point.faults().is_empty()
 }
 
 /// Verifies the promise of overlapping quorums in a history that is not linearizable.
@@ -242,7 +242,7 @@ fn history(commands: &[Answered]) -> History {
 }
 
 fn stale_in_theory(point: &Point, NwrRules { write, read, .. }: NwrRules) -> Option<f64> {
-    let replicas = point.servers();
+    let replicas = point.cluster.replicas;
     if write + read > replicas {
         return Some(0.0);
     }

@@ -3,14 +3,14 @@
 use std::time::Duration;
 
 use super::keys::{DEGREE, ELEMENTS, REPLICATION_TRIALS, SITES, TOPOLOGY, UPDATES};
-use super::settings::{CrdtType, DeletionName, DigestName, SyncName, Topology};
+use super::settings::{Crdt, CrdtType, Database, DeletionName, DigestName, Replication, SyncName, Topology};
 use crate::spec::checks::conflict::Conflict;
 use crate::spec::keys::{NODES, PROTOCOL, TRANSPORT};
 use crate::spec::{Point, ProtocolName, TransportName, duration_text};
 
 /// Estimates the time for all trials of a point on one core, to the order of magnitude.
 pub(super) fn estimate(point: &Point) -> Duration {
-    let Point { crdt, database, replication, .. } = point;
+    let (crdt, database, replication) = (Crdt::of(point), Database::of(point), Replication::of(point));
     let nodes = point.cluster.nodes;
     let is_crdt = point.cluster.protocol == ProtocolName::Crdt;
     let letters = nodes * if is_crdt { crdt.neighbours(nodes) } else { 2 };
@@ -59,7 +59,7 @@ const MAX_REPLICAS: usize = 2000;
 const MAX_ELEMENTS: usize = 1 << 21;
 
 fn replicas_fit(point: &Point) -> Option<Conflict> {
-    let (nodes, elements) = (point.cluster.nodes, point.replication.elements + point.database.deletions);
+    let (nodes, elements) = (point.cluster.nodes, Replication::of(point).elements + Database::of(point).deletions);
     let is_keyed = point.coordinate(&ELEMENTS).is_some();
     if nodes > MAX_REPLICAS {
         return Some(Conflict {
@@ -79,7 +79,7 @@ fn replicas_fit(point: &Point) -> Option<Conflict> {
 }
 
 fn neighbours_exist(point: &Point) -> Option<Conflict> {
-    let (crdt, nodes) = (&point.crdt, point.cluster.nodes);
+    let (crdt, nodes) = (&Crdt::of(point), point.cluster.nodes);
     let wrong = if !crdt.topology.has_degree() {
         return None;
     } else if crdt.degree >= nodes {
@@ -100,7 +100,7 @@ fn neighbours_exist(point: &Point) -> Option<Conflict> {
 }
 
 fn sites_exist(point: &Point) -> Option<Conflict> {
-    let (database, nodes) = (&point.database, point.cluster.nodes);
+    let (database, nodes) = (&Database::of(point), point.cluster.nodes);
     (database.deletion == DeletionName::Dormant && database.sites > nodes).then(|| Conflict {
         keys: [&SITES, &NODES],
         message: format!("{SITES} {} of {NODES} {nodes}: there are not that many replicas", database.sites),
@@ -112,12 +112,12 @@ fn sites_exist(point: &Point) -> Option<Conflict> {
 const LONGEST: Duration = Duration::from_secs(60 * 60);
 
 fn ends_in_time(point: &Point) -> Option<Conflict> {
-    let (takes, trials) = (estimate(point), point.replication.trials);
+    let (takes, trials) = (estimate(point), Replication::of(point).trials);
     (takes > LONGEST).then(|| Conflict {
         keys: [&UPDATES, &NODES],
         message: format!(
             "{UPDATES} {} over {NODES} {}, {trials} times, would take a core about {:.0} hours",
-            point.replication.updates,
+            Replication::of(point).updates,
             point.cluster.nodes,
             takes.as_secs_f64() / 3600.0
         ),

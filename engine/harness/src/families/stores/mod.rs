@@ -6,7 +6,7 @@ mod figures;
 mod keys;
 pub mod results;
 mod run;
-pub(crate) mod settings;
+pub mod settings;
 mod warnings;
 
 use quorumbench_protocols::deltas::Propagation;

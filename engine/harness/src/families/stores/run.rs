@@ -27,7 +27,8 @@ impl Runner for Reconciliation {
 
 fn measure(job: &mut Job<'_>, point: &Point) -> Result<ConvergenceResult, DriveError> {
     let Job { point_run: PointRun { seed, repetition, .. }, interrupted, .. } = *job;
-    let progress = &mut |finished| job.observer.trials(finished, point.replication.trials);
+    let (_, trials) = point.trials();
+    let progress = &mut |finished| job.observer.trials(finished, trials);
     Ok(ConvergenceResult {
         schema: CONVERGENCE_SCHEMA.into(),
         name: job.experiment.spec.name().into(),

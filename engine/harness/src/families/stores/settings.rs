@@ -1,11 +1,11 @@
 //! Settings of replicated data types and databases.
 
-use serde::{Deserialize, Serialize};
-
+use super::keys;
+use crate::spec::Point;
 use crate::spec::settings::names::names;
 
 /// A replicated data type and its synchronisation.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq)]
 pub struct Crdt {
     /// Replicated data type.
     pub data: CrdtType,
@@ -24,7 +24,7 @@ pub struct Crdt {
 }
 
 /// A replicated database, and how its replicas resolve differences.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq)]
 pub struct Database {
     /// Method by which two replicas find their differences.
     pub digest: DigestName,
@@ -45,7 +45,7 @@ pub struct Database {
 }
 
 /// Workload and faults of both: updates, lost messages, a partition, a newcomer.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq)]
 pub struct Replication {
     /// Updates, over all replicas.
     pub updates: usize,
@@ -74,6 +74,19 @@ pub struct Replication {
 }
 
 impl Crdt {
+    /// Reads the settings of a point.
+    pub fn of(point: &Point) -> Self {
+        Self {
+            data: point.get(&keys::CRDT_TYPE),
+            sync: point.get(&keys::SYNC_KIND),
+            avoid_back_propagation: point.get(&keys::AVOID_BACK_PROPAGATION),
+            remove_redundant: point.get(&keys::REMOVE_REDUNDANT),
+            buffer: point.get(&keys::BUFFER),
+            topology: point.get(&keys::TOPOLOGY),
+            degree: point.get(&keys::DEGREE),
+        }
+    }
+
     /// Mean number of neighbours in a cluster of this size.
     pub(super) fn neighbours(&self, nodes: usize) -> usize {
         match self.topology {
@@ -84,7 +97,41 @@ impl Crdt {
     }
 }
 
+impl Database {
+    /// Reads the settings of a point.
+    pub fn of(point: &Point) -> Self {
+        Self {
+            digest: point.get(&keys::DIGEST),
+            window: point.get(&keys::RECENT_WINDOW),
+            peel: point.get(&keys::PEEL),
+            deletion: point.get(&keys::DELETION),
+            deletions: point.get(&keys::DELETIONS),
+            retention: point.get(&keys::RETENTION),
+            dormant: point.get(&keys::DORMANT),
+            sites: point.get(&keys::SITES),
+        }
+    }
+}
+
 impl Replication {
+    /// Reads the settings of a point.
+    pub fn of(point: &Point) -> Self {
+        Self {
+            updates: point.get(&keys::UPDATES),
+            update_rate: point.get(&keys::UPDATE_RATE),
+            elements: point.get(&keys::ELEMENTS),
+            payload: point.get(&keys::REPLICATED_PAYLOAD),
+            removals: point.get(&keys::REMOVALS),
+            loss: point.get(&keys::LETTER_LOSS),
+            duplication: point.get(&keys::DUPLICATION),
+            reorder: point.get(&keys::LETTER_REORDER),
+            partition: point.get(&keys::PARTITION),
+            cut_off: point.get(&keys::CUT_OFF),
+            newcomer: point.get(&keys::NEWCOMER),
+            trials: point.get(&keys::REPLICATION_TRIALS),
+        }
+    }
+
     /// Number of replicas that the partition cuts off, in a cluster of this size.
     pub fn cut_off_of(&self, nodes: usize) -> usize {
         ((nodes as f64 * self.cut_off) as usize).clamp(1, nodes - 1)

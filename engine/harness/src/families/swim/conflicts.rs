@@ -15,7 +15,7 @@ use crate::trials::limits::{MAX_MACHINES, between_nodes, hosts_exist, too_long};
 
 /// Estimates the time for all trials, to the order of magnitude.
 pub(super) fn estimate(point: &Point) -> Duration {
-    let swim = &point.swim;
+    let swim = Swim::of(point);
     let trial = if point.is_virtual() {
         let updates = suspects(point).min(swim.piggyback as f64);
         let micros = messages(point) * (1.0 + updates / 4.0) + lists(point) * point.cluster.nodes as f64 / 20.0;
@@ -32,14 +32,14 @@ fn failing(point: &Point, trips: u32, patience: Duration) -> f64 {
     if (point.longest_way() + 2 * usual.jitter) * trips > patience {
         return 1.0;
     }
-    let slow = point.swim.slow_nodes as f64 / point.cluster.nodes as f64;
+    let slow = Swim::of(point).slow_nodes as f64 / point.cluster.nodes as f64;
     let held_back = if usual.reorder_delay * trips > patience { usual.reorder } else { 0.0 };
     1.0 - ((1.0 - usual.loss) * (1.0 - held_back)).powi(trips.cast_signed()) * (1.0 - slow).powi(2)
 }
 
 /// Estimates the messages that a node sends in a trial.
 fn messages(point: &Point) -> f64 {
-    let swim = &point.swim;
+    let swim = Swim::of(point);
     let Scenario { rules, extensions, end_ns, .. } = Scenario::of(point);
     let probes = swim.periods() as f64 * (2.0 + 4.0 * swim.indirect as f64 * failing(point, 2, ack_timeout(point)));
     let ticks = end_ns.checked_div(extensions.gossip_interval).unwrap_or(0) as f64;
@@ -61,7 +61,7 @@ fn ack_timeout(point: &Point) -> Duration {
 
 /// Estimates the members whose entries change in a trial.
 fn changed(point: &Point) -> f64 {
-    let swim = &point.swim;
+    let swim = Swim::of(point);
     let Scenario { rules, cut_off, newcomers, split_ns, .. } = Scenario::of(point);
     let indirect = failing(point, 4, swim.period.saturating_sub(ack_timeout(point))).powf(swim.indirect as f64);
     let share = (failing(point, 2, swim.period) * indirect * swim.periods() as f64).min(1.0);
@@ -72,9 +72,9 @@ fn changed(point: &Point) -> f64 {
 
 /// Estimates the members that a node hears to be suspected or new in a trial.
 fn suspects(point: &Point) -> f64 {
-    let room =
-        if Scenario::of(point).sends_lists() { f64::INFINITY } else { messages(point) * point.swim.piggyback as f64 };
-    changed(point).min(point.swim.crashes as f64 + room)
+    let swim = Swim::of(point);
+    let room = if Scenario::of(point).sends_lists() { f64::INFINITY } else { messages(point) * swim.piggyback as f64 };
+    changed(point).min(swim.crashes as f64 + room)
 }
 
 /// Finds settings of SWIM that exclude each other.
@@ -85,7 +85,7 @@ pub(super) fn conflict(point: &Point) -> Option<Conflict> {
     let checks =
         [nodes_fit, hosts_exist, between_nodes, nodes_suffice, timers_fit, suspicions_end, events_fit, lists_fit];
     let conflict = checks.into_iter().find_map(|check| check(point));
-    conflict.or_else(|| too_long(point, estimate(point), &SWIM_TRIALS, point.swim.trials))
+    conflict.or_else(|| too_long(point, estimate(point), &SWIM_TRIALS, Swim::of(point).trials))
 }
 
 fn nodes_fit(point: &Point) -> Option<Conflict> {
@@ -99,7 +99,7 @@ fn nodes_fit(point: &Point) -> Option<Conflict> {
 
 /// Requires a founder that neither crashes nor is cut off, and slow nodes only among the founders that survive.
 fn nodes_suffice(point: &Point) -> Option<Conflict> {
-    let Swim { crashes, slow_nodes, .. } = point.swim;
+    let Swim { crashes, slow_nodes, .. } = Swim::of(point);
     let (nodes, newcomers, cut_off): (_, usize, usize) =
         (point.cluster.nodes, point.get(&NEWCOMERS), point.get(&SPLIT_NODES));
     let (key, count, most, why) = match () {
@@ -119,7 +119,7 @@ fn nodes_suffice(point: &Point) -> Option<Conflict> {
 
 /// Requires time for indirect pings within a period, and intervals of at least a hundredth of it.
 fn timers_fit(point: &Point) -> Option<Conflict> {
-    let period = point.swim.period;
+    let period = Swim::of(point).period;
     let is_short = |key: &&_| (Duration::from_nanos(1)..period / 100).contains(&point.get::<Duration>(key));
     let (key, why, help) = if ack_timeout(point) >= period {
         (
@@ -136,7 +136,7 @@ fn timers_fit(point: &Point) -> Option<Conflict> {
 }
 
 fn suspicions_end(point: &Point) -> Option<Conflict> {
-    let Swim { suspicion, periods_after, crashes, .. } = point.swim;
+    let Swim { suspicion, periods_after, crashes, .. } = Swim::of(point);
     let periods = suspicion_periods(point).ceil() as usize;
     (crashes > 0 && periods_after <= periods + 1).then(|| Conflict {
         keys: [&SUSPICION, &PERIODS_AFTER],
@@ -161,7 +161,7 @@ fn events_fit(point: &Point) -> Option<Conflict> {
         keys: [key, &PERIODS_AFTER],
         message: format!(
             "{key} {periods} with {PERIODS_AFTER} {}: a trial ends before {event}",
-            point.swim.periods_after
+            Swim::of(point).periods_after
         ),
         help: format!("set {PERIODS_AFTER} to about {}", periods + 60),
     })
@@ -169,7 +169,7 @@ fn events_fit(point: &Point) -> Option<Conflict> {
 
 /// Bounds the memory: each node keeps an entry for every suspect, and a slow one also the messages that wait.
 fn lists_fit(point: &Point) -> Option<Conflict> {
-    let swim = &point.swim;
+    let swim = Swim::of(point);
     let nodes = point.cluster.nodes;
     let waiting = (swim.slow_by.div_duration_f64(swim.period) / swim.periods() as f64).min(1.0) * messages(point);
     let suspects = suspects(point);

@@ -14,6 +14,7 @@ use quorumbench_protocols::{Frame, Head, Nanos, NodeId, Recipients, Transmit};
 use super::nodes::{Nodes, Share};
 use super::observed::Observed;
 use super::scenario::Scenario;
+use super::settings::Swim;
 use super::tally::Tally;
 use crate::cluster::DriveError;
 use crate::spec::Point;
@@ -28,10 +29,16 @@ pub(super) fn detect<'a>(
 ) -> Result<(Tally<'a>, Costs), DriveError> {
     let mut tally = Tally::new(point);
     let costs =
-        conduct::<FailureDetection>(point, seed, point.swim.trials, interrupted, &mut |index, record| match record {
-            Some(record) => tally.add(&record.observed),
-            None => progress(index),
-        })?;
+        conduct::<FailureDetection>(
+            point,
+            seed,
+            Swim::of(point).trials,
+            interrupted,
+            &mut |index, record| match record {
+                Some(record) => tally.add(&record.observed),
+                None => progress(index),
+            },
+        )?;
     Ok((tally, costs))
 }
 
@@ -41,20 +48,20 @@ pub(crate) struct FailureDetection;
 impl Hosted for FailureDetection {
     type Observed = Observed;
     type Status = ();
-    type Host<'a> = SwimHost<'a>;
+    type Host<'a> = SwimHost;
 
     fn new(_: &Point) -> Self {
         Self
     }
 
-    fn host<'a>(id: u32, point: &'a Point, plan: &Plan, _: &impl Fn() -> Nanos) -> SwimHost<'a> {
-        let hosts = point.workers() as u32;
+    fn host(id: u32, point: &Point, plan: &Plan, _: &impl Fn() -> Nanos) -> SwimHost {
+        let hosts = point.cluster.workers as u32;
         let share = Share { host: id, hosts, group: plan.group(), start: plan.first_cycle };
         SwimHost { share, nodes: Some(Nodes::new(point, share, &plan.prng(), Switch::default())) }
     }
 
     fn cycle(point: &Point) -> Duration {
-        point.swim.period
+        Swim::of(point).period
     }
 
     fn together(one: &Observed, other: &Observed) -> Observed {
@@ -71,13 +78,13 @@ impl Hosted for FailureDetection {
     }
 }
 
-pub(crate) struct SwimHost<'a> {
+pub(crate) struct SwimHost {
     share: Share,
     /// `None` after the last period.
-    nodes: Option<Nodes<'a>>,
+    nodes: Option<Nodes>,
 }
 
-impl Handler<FailureDetection> for SwimHost<'_> {
+impl Handler<FailureDetection> for SwimHost {
     fn handle(
         &mut self,
         clock: &impl Fn() -> Nanos,

@@ -15,30 +15,30 @@ table! {
     Key::of_trials;
     "swim" {
         /// duration of a period, in which each node pings one member
-        PERIOD = axis("period", duration(Duration::from_millis(1), HOUR), "1s").only(WITH_SWIM) => swim.period;
+        PERIOD = axis("period", duration(Duration::from_millis(1), HOUR), "1s").only(WITH_SWIM);
         /// the times at which nodes begin their periods
-        CLOCKS = axis("clocks", Kind::Choice(Rounds::CHOICES), "synchronous").given().only(WITH_SWIM) => swim.clocks;
+        CLOCKS = axis("clocks", Kind::Choice(Rounds::CHOICES), "synchronous").given().only(WITH_SWIM);
         /// the members that a node pings
-        TARGETS = axis("targets", Kind::Choice(Targets::CHOICES), "round-robin").only(WITH_SWIM) => swim.targets;
+        TARGETS = axis("targets", Kind::Choice(Targets::CHOICES), "round-robin").only(WITH_SWIM);
         /// members that are asked to ping one that has not responded, if there are that many
-        INDIRECT = axis("indirect", count(0, 16), "3").only(WITH_SWIM) => swim.indirect;
+        INDIRECT = axis("indirect", count(0, 16), "3").only(WITH_SWIM);
         /// periods in which a suspected member can refute; 0 declares it dead at once
-        SUSPICION = axis("suspicion", count(0, 10_000), "15").only(WITH_SWIM) => swim.suspicion;
+        SUSPICION = axis("suspicion", count(0, 10_000), "15").only(WITH_SWIM);
         /// most updates of the member list on one message
-        PIGGYBACK = axis("piggyback", count(1, 128), "6").only(WITH_SWIM) => swim.piggyback;
+        PIGGYBACK = axis("piggyback", count(1, 128), "6").only(WITH_SWIM);
         /// messages on which a node sends an update, in multiples of the logarithm that scaling names
-        RETRANSMIT = axis("retransmit", count(1, 100), "3").only(WITH_SWIM) => swim.retransmit;
+        RETRANSMIT = axis("retransmit", count(1, 100), "3").only(WITH_SWIM);
         /// nodes that crash in a trial, all at once
-        CRASHES = axis("crashes", count(0, 1000), "1").given().only(WITH_SWIM) => swim.crashes;
+        CRASHES = axis("crashes", count(0, 1000), "1").given().only(WITH_SWIM);
         /// nodes that handle all messages late, while their timers run on time
-        SLOW_NODES = axis("slow_nodes", count(0, 100_000), "0").given().only(WITH_SWIM) => swim.slow_nodes;
+        SLOW_NODES = axis("slow_nodes", count(0, 100_000), "0").given().only(WITH_SWIM);
         /// mean wait of a message at a slow node; each waits up to twice as long, at random
         SLOW_BY = axis("slow_by", duration(Duration::from_micros(1), HOUR), "1s").given()
-            .when(&SLOW_NODES, AboveDefault) => swim.slow_by;
+            .when(&SLOW_NODES, AboveDefault);
         /// periods of a trial before the crash or the network partition
-        PERIODS_BEFORE = axis("periods_before", count(0, 100_000), "5").given().only(WITH_SWIM) => swim.periods_before;
+        PERIODS_BEFORE = axis("periods_before", count(0, 100_000), "5").given().only(WITH_SWIM);
         /// periods of a trial after the crash or the start of the network partition
-        PERIODS_AFTER = axis("periods_after", count(2, 100_000), "45").given().only(WITH_SWIM) => swim.periods_after;
+        PERIODS_AFTER = axis("periods_after", count(2, 100_000), "45").given().only(WITH_SWIM);
         /// wait for an ack before indirect pings follow; 0s for a third of the period
         PROBE_TIMEOUT = axis("probe_timeout", duration(Duration::ZERO, HOUR), "0s").only(WITH_SWIM);
         /// the growth of suspicion, retransmit and sync_interval with the number of nodes
@@ -69,7 +69,7 @@ table! {
         NEWCOMERS_AFTER = axis("newcomers_after", count(0, 100_000), "0").given().known_as("swim_newcomers_after")
             .when(&NEWCOMERS, AboveDefault);
         /// trials of each point, each with new nodes and randomness of its own
-        SWIM_TRIALS = key("trials", count(1, 100_000), "20").given().known_as("swim_trials").only(WITH_SWIM) => swim.trials;
+        SWIM_TRIALS = key("trials", count(1, 100_000), "20").given().known_as("swim_trials").only(WITH_SWIM);
     }
 }
 

@@ -10,7 +10,7 @@ pub(super) mod observed;
 pub mod results;
 mod run;
 pub(super) mod scenario;
-pub(crate) mod settings;
+pub mod settings;
 mod tally;
 pub(super) mod virtual_time;
 mod warnings;

@@ -24,8 +24,7 @@ pub(super) struct Share {
 }
 
 /// The nodes of a host. Call [`advance`](Self::advance) at [`next_at`](Self::next_at), until the trial ends.
-pub(super) struct Nodes<'a> {
-    point: &'a Point,
+pub(super) struct Nodes {
     share: Share,
     scenario: Scenario,
     members: Vec<Member>,
@@ -42,14 +41,14 @@ pub(super) struct Nodes<'a> {
     observed: Observed,
 }
 
-impl<'a> Nodes<'a> {
+impl Nodes {
     /// Creates a host's nodes. A node's randomness follows from `prng` and its id, wherever it lives.
-    pub(super) fn new(point: &'a Point, share: Share, prng: &Prng, mutant: Switch) -> Self {
+    pub(super) fn new(point: &Point, share: Share, prng: &Prng, mutant: Switch) -> Self {
         let scenario = Scenario::of(point);
         let rules = SwimConfig { group: share.group, mutant, ..scenario.rules };
         let member = |id: NodeId| {
             let mut prng = prng.fork(id.0.into());
-            let phase = if point.swim.clocks == Rounds::Asynchronous { prng.below(rules.period) } else { 0 };
+            let phase = if scenario.swim.clocks == Rounds::Asynchronous { prng.below(rules.period) } else { 0 };
             let absence = if scenario.newcomers.contains(&id.0) { scenario.join_ns } else { 0 };
             let config = SwimConfig { id, first_period: share.start + absence + phase, ..rules };
             Member::new(id, Node::new(config, scenario.extensions, prng.next_u64()), &scenario)
@@ -60,7 +59,6 @@ impl<'a> Nodes<'a> {
         let stopped = crashing.map(|member| (member.id, crash_at)).collect();
         let mut prng = prng.fork(u64::from(rules.nodes + share.host));
         let mut nodes = Self {
-            point,
             share,
             scenario,
             members,
@@ -84,7 +82,7 @@ impl<'a> Nodes<'a> {
             return;
         }
         let is_slow = self.scenario.slow.contains(&to.0);
-        let wait = if is_slow { self.prng.below(2 * self.point.swim.slow_by.as_nanos() as u64) } else { 0 };
+        let wait = if is_slow { self.prng.below(2 * self.scenario.swim.slow_by.as_nanos() as u64) } else { 0 };
         self.inbox.push(now + wait, frame);
     }
 

@@ -6,6 +6,7 @@ use serde_json::Value as Json;
 use super::hosts;
 use super::keys::PERIOD;
 use super::results::{DETECTION_SCHEMA, Detection, DetectionLine};
+use super::settings::Swim;
 use super::virtual_time::in_virtual_time;
 use crate::cluster::DriveError;
 use crate::diagnosis::rules::links::{DROPPED_FRAMES, dropped_text};
@@ -31,8 +32,9 @@ impl Runner for FailureDetection {
 }
 
 fn measure(job: &mut Job<'_>, point: &Point) -> Result<DetectionLine, DriveError> {
+    let swim = Swim::of(point);
     let Job { point_run: PointRun { seed, repetition, .. }, interrupted, .. } = *job;
-    let progress = &mut |finished| job.observer.trials(finished, point.swim.trials);
+    let progress = &mut |finished| job.observer.trials(finished, swim.trials);
     let (tally, costs) = if point.is_virtual() {
         (in_virtual_time(point, seed, cores(), interrupted, progress).ok_or(DriveError::Interrupted)?, None)
     } else {
@@ -44,7 +46,7 @@ fn measure(job: &mut Job<'_>, point: &Point) -> Result<DetectionLine, DriveError
         Some(real) => of_trials(real).into_iter().chain(missed_cycles(real, &PERIOD)).collect(),
         None => Vec::from_iter(dropped_text(tally.dropped_frames).map(|text| DROPPED_FRAMES.warn(text))),
     };
-    let clocks = hosts.as_ref().and_then(|hosts| hosts.warning(point.swim.period, &PERIOD));
+    let clocks = hosts.as_ref().and_then(|hosts| hosts.warning(swim.period, &PERIOD));
     warnings.extend(clocks.into_iter().chain(unfinished(&detection)));
     Ok(DetectionLine {
         schema: DETECTION_SCHEMA.into(),

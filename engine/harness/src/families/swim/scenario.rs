@@ -10,7 +10,7 @@ use super::keys::{
     CONFIRMATIONS, GOSSIP_FANOUT, GOSSIP_INTERVAL, LIFEGUARD, NEWCOMERS, NEWCOMERS_AFTER, PROBE_TIMEOUT,
     RECONNECT_INTERVAL, REJOIN, SCALING, SPLIT_NODES, SPLIT_PERIODS, SYNC_INTERVAL,
 };
-use super::settings::Scaling;
+use super::settings::{Scaling, Swim};
 use crate::spec::{Key, Point};
 
 /// The same for all nodes and trials. Times are in nanoseconds from the start of a trial.
@@ -19,6 +19,7 @@ use crate::spec::{Key, Point};
 /// nodes those before.
 #[derive(Clone, Debug)]
 pub struct Scenario {
+    pub(super) swim: Swim,
     /// The configuration of node 0.
     pub(super) rules: SwimConfig,
     pub(super) extensions: SwimExtensions,
@@ -35,7 +36,7 @@ pub struct Scenario {
 
 impl Scenario {
     pub fn of(point: &Point) -> Self {
-        let swim = &point.swim;
+        let swim = Swim::of(point);
         let (nodes, crashes) = (point.cluster.nodes as u32, swim.crashes as u32);
         let (rules, extensions) = (rules(point), extensions(point));
         let founders = nodes.saturating_sub(extensions.newcomers);
@@ -52,6 +53,7 @@ impl Scenario {
             split_ns: after_crash(0)..after_crash(if split_nodes > 0 { point.get(&SPLIT_PERIODS) } else { 0 }),
             join_ns: after_crash(point.get(&NEWCOMERS_AFTER)),
             end_ns: after_crash(swim.periods_after),
+            swim,
         }
     }
 
@@ -77,11 +79,11 @@ pub(super) fn suspicion_periods(point: &Point) -> f64 {
         Scaling::Paper => 1.0,
         Scaling::Memberlist => (point.cluster.nodes as f64).log10().max(1.0),
     };
-    point.swim.suspicion as f64 * scale
+    Swim::of(point).suspicion as f64 * scale
 }
 
 fn rules(point: &Point) -> SwimConfig {
-    let swim = &point.swim;
+    let swim = Swim::of(point);
     let nodes = point.cluster.nodes as u32;
     let period = swim.period.as_nanos() as u64;
     let logarithm = match point.get(&SCALING) {
@@ -114,7 +116,7 @@ fn extensions(point: &Point) -> SwimExtensions {
     if point.get::<Scaling>(&SCALING) == Scaling::Memberlist {
         extensions.follows_memberlist = extensions.lifeguard;
         // memberlist sets the timer just after a period's end, so a death is too late for the ping that begins a later period.
-        extensions.suspicion_ns = Some(point.swim.period.mul_f64(suspicion_periods(point)).as_nanos() as u64 + 1);
+        extensions.suspicion_ns = Some(Swim::of(point).period.mul_f64(suspicion_periods(point)).as_nanos() as u64 + 1);
         extensions.sync_interval *= u64::from(1 + point.cluster.nodes.div_ceil(32).next_power_of_two().ilog2());
     }
     extensions

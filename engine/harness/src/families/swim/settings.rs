@@ -3,13 +3,13 @@
 use std::time::Duration;
 
 use quorumbench_protocols::swim::Targets;
-use serde::{Deserialize, Serialize};
 
-use crate::spec::Rounds;
+use super::keys;
 use crate::spec::settings::names::{choices, names};
+use crate::spec::{Point, Rounds};
 
 /// Rules and trials of failure detection.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Swim {
     /// Length of a period.
     pub period: Duration,
@@ -40,6 +40,25 @@ pub struct Swim {
 }
 
 impl Swim {
+    /// Reads the settings of a point.
+    pub fn of(point: &Point) -> Self {
+        Self {
+            period: point.get(&keys::PERIOD),
+            clocks: point.get(&keys::CLOCKS),
+            targets: point.get(&keys::TARGETS),
+            indirect: point.get(&keys::INDIRECT),
+            suspicion: point.get(&keys::SUSPICION),
+            piggyback: point.get(&keys::PIGGYBACK),
+            retransmit: point.get(&keys::RETRANSMIT),
+            crashes: point.get(&keys::CRASHES),
+            slow_nodes: point.get(&keys::SLOW_NODES),
+            slow_by: point.get(&keys::SLOW_BY),
+            periods_before: point.get(&keys::PERIODS_BEFORE),
+            periods_after: point.get(&keys::PERIODS_AFTER),
+            trials: point.get(&keys::SWIM_TRIALS),
+        }
+    }
+
     /// Periods of a trial.
     pub const fn periods(&self) -> usize {
         self.periods_before + self.periods_after

@@ -5,6 +5,7 @@ use quorumbench_protocols::{Nanos, NodeId};
 use super::observed::{Observed, Survivor};
 use super::results::{Agreement, Detection, Healing, Timed};
 use super::scenario::Scenario;
+use super::settings::Swim;
 use crate::results::Spread;
 use crate::spec::{Point, Rounds};
 
@@ -46,8 +47,8 @@ struct Trial {
 
 impl<'a> Tally<'a> {
     pub(super) fn new(point: &'a Point) -> Self {
-        let learnt = vec![0; point.swim.periods_after + 1];
         let scenario = Scenario::of(point);
+        let learnt = vec![0; scenario.swim.periods_after + 1];
         Self { point, scenario, crashes: Vec::new(), trials: Vec::new(), pairs: 0, learnt, dropped_frames: 0 }
     }
 
@@ -55,7 +56,7 @@ impl<'a> Tally<'a> {
         // Unless it can rejoin, a node that was declared dead is no member any more, even if it has not heard of that.
         let remains = |node: &&Survivor| self.scenario.extensions.rejoin || !observed.declared.contains_key(&node.id);
         let remaining: Vec<_> = observed.survivors.iter().filter(remains).collect();
-        for crashed in (0..self.point.swim.crashes as u32).map(NodeId) {
+        for crashed in (0..self.scenario.swim.crashes as u32).map(NodeId) {
             if observed.declared.get(&crashed).is_none_or(|&at| at > observed.crash_at) {
                 self.add_crash(crashed, observed, &remaining);
             }
@@ -99,7 +100,7 @@ impl<'a> Tally<'a> {
             first_detection_theory: theory(self.point).filter(|_| self.scenario.is_covered_by_theory()),
             declared_dead: self.over_crashes(|crash| crash.declared_dead),
             all_know,
-            all_know_ns: all_know.map(|periods| periods.mean * self.point.swim.period.as_nanos() as f64),
+            all_know_ns: all_know.map(|periods| periods.mean * self.scenario.swim.period.as_nanos() as f64),
             false_alarms: self.over_trials(|trial| trial.false_alarms),
             false_deaths: self.over_trials(|trial| trial.false_deaths),
             messages: self.over_trials(|trial| trial.messages),
@@ -110,7 +111,7 @@ impl<'a> Tally<'a> {
     }
 
     pub(super) fn timed(&self) -> Timed {
-        let period = self.point.swim.period;
+        let period = self.scenario.swim.period;
         let in_ns =
             |of: fn(&Crash) -> Option<f64>| self.over_crashes(|crash| Some(of(crash)? * period.as_nanos() as f64));
         Timed {
@@ -155,7 +156,7 @@ impl<'a> Tally<'a> {
     }
 
     fn add_crash(&mut self, crashed: NodeId, observed: &Observed, remaining: &[&Survivor]) {
-        let swim = &self.point.swim;
+        let swim = &self.scenario.swim;
         let in_periods = |at: Nanos| {
             (at < Nanos::NEVER).then(|| at.saturating_since(observed.crash_at) as f64 / swim.period.as_nanos() as f64)
         };
@@ -180,6 +181,7 @@ impl<'a> Tally<'a> {
 /// Real nodes do not begin their periods at the same moment, and take longer; `clocks = "asynchronous"` models that.
 fn theory(point: &Point) -> Option<f64> {
     let nodes = point.cluster.nodes as f64;
-    let spared = (1.0 - 1.0 / (nodes - 1.0)).powf(nodes - point.swim.crashes as f64);
-    (point.swim.clocks == Rounds::Synchronous && 2.0 * point.swim.crashes as f64 <= nodes).then(|| 1.0 / (1.0 - spared))
+    let swim = Swim::of(point);
+    let spared = (1.0 - 1.0 / (nodes - 1.0)).powf(nodes - swim.crashes as f64);
+    (swim.clocks == Rounds::Synchronous && 2.0 * swim.crashes as f64 <= nodes).then(|| 1.0 / (1.0 - spared))
 }

@@ -7,6 +7,7 @@ use quorumbench_protocols::{Nanos, Prng};
 
 use super::nodes::{Nodes, Share};
 use super::observed::Observed;
+use super::settings::Swim;
 use super::tally::Tally;
 use crate::spec::Point;
 use crate::trials::parallel;
@@ -25,7 +26,7 @@ pub(super) fn in_virtual_time<'a>(
         trial(point, &Prng::new(seed).fork(index as u64), Switch::default(), go_on)
     };
     let take = &mut |_, observed| tally.add(&observed);
-    parallel::run(point.swim.trials, threads, interrupted, progress, &|| numbered, take).then_some(tally)
+    parallel::run(Swim::of(point).trials, threads, interrupted, progress, &|| numbered, take).then_some(tally)
 }
 
 /// Runs one trial in virtual time. Returns `None` if `go_on`, called between events, returns false.

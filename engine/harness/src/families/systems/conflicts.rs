@@ -189,7 +189,7 @@ fn of_endpoints(point: &Point, info: SystemInfo) -> Result<(), SettingError> {
         () if !point.endpoints_path().split('/').skip(1).all(is_plain) => {
             refuse("endpoints", "has a path with an empty or relative part; write HOST:PORT/NAME")
         }
-        () if seen.len() != point.servers() => {
+        () if seen.len() != point.cluster.replicas => {
             refuse("endpoints", "must name 1 to 63 members; write HOST:PORT for each")
         }
         () if has("cert") != has("key") => {

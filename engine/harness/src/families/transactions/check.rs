@@ -18,6 +18,7 @@ use quorumbench_protocols::commit::{Bank, History, Participant, Scheme, Span, Tx
 use serde::{Deserialize, Serialize};
 
 use super::results::TransactionResult;
+use super::settings::Transactions;
 use crate::check::witness::{Applied, Asked, Trace, WitnessViolation, content, digest};
 use crate::cluster::Measured;
 use crate::registry::Checked;
@@ -38,7 +39,7 @@ pub(super) enum Note {
 
 pub(super) fn of_run(point: &Point, measured: &Measured) -> Result<(), WitnessViolation> {
     let Some(recording) = &measured.recording.transactions else { return Ok(()) };
-    verify(&measured.trace, recording, point.transactions.rules.scheme).map(drop)
+    verify(&measured.trace, recording, Transactions::of(point).rules.scheme).map(drop)
 }
 
 /// Says what the schemes of these runs promise, which their check has shown.

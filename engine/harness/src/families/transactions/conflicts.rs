@@ -18,7 +18,8 @@ pub(super) fn conflict(point: &Point) -> Option<Conflict> {
     if !point.has_transactions() {
         return None;
     }
-    let Transactions { participants, accounts, cross, .. } = point.transactions;
+    let settings = Transactions::of(point);
+    let Transactions { participants, accounts, cross, .. } = settings;
     let (protocol, groups) = (point.cluster.protocol, point.cluster.groups);
     let min_bytes = Batch::HEADER_BYTES + Batch::PREFIX_BYTES + MAX_COMMAND_BYTES;
     let bank = format!("{MACHINE} \"{}\"", MachineName::Bank);
@@ -39,24 +40,24 @@ pub(super) fn conflict(point: &Point) -> Option<Conflict> {
     } else if point.get::<u16>(&READ_ONLY) >= participants {
         let wrong = format!("that leaves none of {PARTICIPANTS} {participants} to write");
         (&READ_ONLY, wrong, format!("it can be at most {}", participants - 1))
-    } else if point.transactions.customers(groups) == 0 {
+    } else if settings.customers(groups) == 0 {
         (&ACCOUNTS, format!("{accounts}: each group needs two"), format!("set it to at least {}", 2 * groups))
     } else if point.batch.bytes < min_bytes {
         (&BYTES, "too small for one command".into(), format!("set it to at least \"{min_bytes}B\""))
-    } else if voting_time(point) >= point.transactions.vote_timeout {
+    } else if voting_time(point) >= settings.vote_timeout {
         let help =
             format!("votes take at least {}; set it well above", time_text(voting_time(point).as_nanos() as f64));
-        let timeout = duration_text(point.transactions.vote_timeout);
+        let timeout = duration_text(settings.vote_timeout);
         (&VOTE_TIMEOUT, format!("{timeout}, so short that every attempt would abort"), help)
     } else if let Some(settled) = outlasts_recheck(point) {
-        let scheme = point.transactions.rules.scheme;
+        let scheme = settings.rules.scheme;
         let help = format!(
             "a transaction of {scheme} can take {} without a fault; set it well above",
             time_text(settled.as_nanos() as f64)
         );
-        let recheck = duration_text(point.transactions.recheck);
+        let recheck = duration_text(settings.recheck);
         (&RECHECK, format!("{recheck}, so short that recovery would treat running transactions as abandoned"), help)
-    } else if cross == 0.0 && !point.transactions.rules.is_xa() && point.transactions.rollback > 0.0 {
+    } else if cross == 0.0 && !settings.rules.is_xa() && settings.rollback > 0.0 {
         return excluded(
             point,
             &[&ROLLBACK],
@@ -73,7 +74,7 @@ pub(super) fn conflict(point: &Point) -> Option<Conflict> {
 /// Returns the time that votes certainly take. Schemes with locks are refused for their links alone, and otherwise warned.
 fn voting_time(point: &Point) -> Duration {
     let mut transfer = Transfer::of(point);
-    if !point.transactions.rules.scheme.has_locks() {
+    if !transfer.settings.rules.scheme.has_locks() {
         return transfer.slowest().voted;
     }
     if transfer.participants == 1 || transfer.calls.sequencing.serial {
@@ -85,7 +86,7 @@ fn voting_time(point: &Point) -> Duration {
 
 /// Returns the time of a transaction without a fault, if recovery would take it for abandoned. Schemes with locks are warned.
 fn outlasts_recheck(point: &Point) -> Option<Duration> {
-    let Transactions { rules, recheck, cross, .. } = point.transactions;
+    let Transactions { rules, recheck, cross, .. } = Transactions::of(point);
     let is_refused = (rules.scheme.has_script() || rules.scheme == Scheme::Tcc) && cross > 0.0;
     Some(Transfer::of(point).slowest().settled).filter(|&settled| is_refused && settled >= recheck)
 }

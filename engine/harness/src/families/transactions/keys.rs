@@ -16,28 +16,28 @@ table! {
     Key::of_family;
     "transactions" {
         /// the scheme of a transfer over several participants
-        SCHEME = axis("scheme", Kind::Choice(Scheme::CHOICES), "2pc").only(WITH_BANK) => transactions.rules.scheme;
+        SCHEME = axis("scheme", Kind::Choice(Scheme::CHOICES), "2pc").only(WITH_BANK);
         /// true for a saga as choreography: each step publishes an event, which starts the next
         HANDOVER = axis("handover", Kind::Switch, "false").when(&SCHEME, Name(Scheme::Saga.name()));
         /// the participant that stores the decision record, or the row of a saga
         DECIDE = axis("decide", Kind::Choice(Decider::CHOICES), "central")
-            .only(WITH_DECIDER) => transactions.rules.decider;
+            .only(WITH_DECIDER);
         /// the moment at which a branch does its work
-        WORK = axis("work", Kind::Choice(Work::CHOICES), "prepare").only(WITH_TWO_PHASES) => transactions.rules.work;
+        WORK = axis("work", Kind::Choice(Work::CHOICES), "prepare").only(WITH_TWO_PHASES);
         /// the recovery of three-phase commit
         TERMINATION = axis("termination", Kind::Choice(Termination::CHOICES), "together")
-            .when(&SCHEME, Name(Scheme::ThreePhase.name())) => transactions.rules.termination;
+            .when(&SCHEME, Name(Scheme::ThreePhase.name()));
         /// share of transfers over several participants; the others stay within one
-        CROSS = axis("cross", SHARE, "1.0").given().only(WITH_BANK) => transactions.cross;
+        CROSS = axis("cross", SHARE, "1.0").given().only(WITH_BANK);
         /// participants of such a transfer: one pays the others
         PARTICIPANTS = axis("participants", count(2, Members::MAX as u64), "2").given()
-            .when(&CROSS, AboveZero) => transactions.participants;
+            .when(&CROSS, AboveZero);
         /// accounts over all groups, drawn uniformly; rounded down to an even number in each group
-        ACCOUNTS = axis("accounts", count(2, 1_000_000_000), "1_000_000").given().only(WITH_BANK) => transactions.accounts;
+        ACCOUNTS = axis("accounts", count(2, 1_000_000_000), "1_000_000").given().only(WITH_BANK);
         /// share of transactions that read a customer's accounts in all groups, and check their sum
-        AUDITS = axis("audits", SHARE, "0.0").given().only(WITH_BANK) => transactions.audits;
+        AUDITS = axis("audits", SHARE, "0.0").given().only(WITH_BANK);
         /// share of transactions that fail: XA and TCC roll back after their work, and otherwise one local transaction fails
-        ROLLBACK = axis("rollback", SHARE, "0.0").given().only(WITH_ROLLBACKS) => transactions.rollback;
+        ROLLBACK = axis("rollback", SHARE, "0.0").given().only(WITH_ROLLBACKS);
         /// the step of a saga that fails in a rollback, counted from 1; auto for the last
         FAILING_STEP = axis("failing_step", count(1, Members::MAX as u64), "auto").given().or_auto()
             .only(when(&ROLLBACK, AboveZero).within(&WITH_SAGAS));
@@ -46,13 +46,13 @@ table! {
             .only(when(&WORK, Name(Work::Before.name())).within(&WITH_CROSSING));
         /// time from its start after which a coordinator stops waiting for votes
         VOTE_TIMEOUT = axis("vote_timeout", duration(Duration::from_millis(1), MINUTE), "250ms")
-            .when(&SCHEME, Names(|name| is_among(name, &[Scheme::TwoPhase, Scheme::ThreePhase, Scheme::Tcc]))) => transactions.vote_timeout;
+            .when(&SCHEME, Names(|name| is_among(name, &[Scheme::TwoPhase, Scheme::ThreePhase, Scheme::Tcc])));
         /// age at which any client completes an undecided transaction; clients look four times as often
         RECHECK = axis("recheck", duration(Duration::from_millis(1), MINUTE), "500ms")
-            .only(WITH_RECOVERY) => transactions.recheck;
+            .only(WITH_RECOVERY);
         /// pause after a failed call, or a user's mean pause after a conflict; it doubles, a user's 5 times at most
         RETRY = axis("retry", duration(Duration::from_micros(1), MINUTE), "1ms")
-            .only(WITH_RETRIES) => transactions.retry;
+            .only(WITH_RETRIES);
         /// duration of a branch's work, which delays its first response
         STEP = axis("step", duration(Duration::ZERO, MINUTE), "0s").given().when(&MACHINE, Name(MachineName::Bank.name()));
         /// true to call the branches of a transfer in turn, as applications usually do

@@ -6,7 +6,7 @@ mod conflicts;
 mod figures;
 mod keys;
 pub mod results;
-pub(crate) mod settings;
+pub mod settings;
 mod settlement;
 mod timing;
 mod warnings;

@@ -6,6 +6,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::json;
 
 use super::keys::READ_ONLY;
+use super::settings::Transactions;
 use super::timing::{Transfer, Trips};
 use crate::cluster::Measured;
 use crate::registry::{Findings, LinePart};
@@ -119,7 +120,7 @@ impl TransactionTheory {
     /// The measured share of refusals can be higher for two reasons. Calls that wait for room in `batch.window` hold
     /// their other locks longer, and retries take locks too, especially if `retry` is short.
     fn of(point: &Point, measured_branches: f64) -> Option<Self> {
-        let settings = point.transactions;
+        let settings = Transactions::of(point);
         if settings.audits + settings.rollback + settings.cross.fract() > 0.0 || point.get::<u16>(&READ_ONLY) > 0 {
             return None;
         }

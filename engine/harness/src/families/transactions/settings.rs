@@ -3,14 +3,13 @@
 use std::time::Duration;
 
 use quorumbench_protocols::commit::{Decider, Rules, Scheme, Sequencing, Termination, Work};
-use serde::{Deserialize, Serialize};
 
-use super::keys::{FAILING_STEP, FAILURES, HANDOVER, MARKS, RECONCILE, RELAY, SERIAL, STEP, TRIES};
+use super::keys;
 use crate::spec::Point;
 use crate::spec::settings::names::choices;
 
 /// Transactions over the consensus groups, with the machine `bank`.
-#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Transactions {
     /// The scheme and its variants.
     pub rules: Rules,
@@ -45,6 +44,27 @@ pub(super) struct CallSettings {
 }
 
 impl Transactions {
+    /// Reads the settings of a point.
+    pub fn of(point: &Point) -> Self {
+        Self {
+            rules: Rules {
+                scheme: point.get(&keys::SCHEME),
+                decider: point.get(&keys::DECIDE),
+                work: point.get(&keys::WORK),
+                termination: point.get(&keys::TERMINATION),
+                mutant: point.mutant,
+            },
+            cross: point.get(&keys::CROSS),
+            participants: point.get(&keys::PARTICIPANTS),
+            accounts: point.get(&keys::ACCOUNTS),
+            audits: point.get(&keys::AUDITS),
+            rollback: point.get(&keys::ROLLBACK),
+            vote_timeout: point.get(&keys::VOTE_TIMEOUT),
+            recheck: point.get(&keys::RECHECK),
+            retry: point.get(&keys::RETRY),
+        }
+    }
+
     /// The number of customers. Each has two accounts in every group.
     pub(crate) fn customers(&self, groups: u16) -> u32 {
         self.accounts / 2 / u32::from(groups)
@@ -54,18 +74,18 @@ impl Transactions {
 impl CallSettings {
     pub(super) fn of(point: &Point) -> Self {
         let mut sequencing = Sequencing::default();
-        sequencing.serial = point.get(&SERIAL);
-        sequencing.marks = point.get(&MARKS);
-        sequencing.handover = point.get(&HANDOVER);
-        sequencing.failing_step = point.get::<Option<u16>>(&FAILING_STEP).map(|step| step as u8 - 1);
+        sequencing.serial = point.get(&keys::SERIAL);
+        sequencing.marks = point.get(&keys::MARKS);
+        sequencing.handover = point.get(&keys::HANDOVER);
+        sequencing.failing_step = point.get::<Option<u16>>(&keys::FAILING_STEP).map(|step| step as u8 - 1);
         Self {
             sequencing,
-            step: point.get(&STEP),
-            relay: point.get(&RELAY),
-            failures: point.get(&FAILURES),
-            tries: point.get(&TRIES),
-            reconcile: point.get(&RECONCILE),
-            retry: point.transactions.retry,
+            step: point.get(&keys::STEP),
+            relay: point.get(&keys::RELAY),
+            failures: point.get(&keys::FAILURES),
+            tries: point.get(&keys::TRIES),
+            reconcile: point.get(&keys::RECONCILE),
+            retry: point.get(&keys::RETRY),
         }
     }
 

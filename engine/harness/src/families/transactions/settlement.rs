@@ -9,6 +9,7 @@ use schemars::{JsonSchema, SchemaGenerator};
 use serde::Serialize;
 use serde_json::json;
 
+use super::settings::Transactions;
 use super::timing::{Timing, Transfer, Trips};
 use crate::cluster::{Fault, FaultKind, Target};
 use crate::registry::{Findings, LinePart};
@@ -75,7 +76,7 @@ struct SettlementTheory {
 
 impl Settlement {
     fn of(point: &Point, recording: &TransactionRecording, window: Duration) -> Self {
-        let scheme = point.transactions.rules.scheme;
+        let scheme = Transactions::of(point).rules.scheme;
         let CallCounts { compensated, repeated, manual, given_up, reconciled, lost } = recording.call_counts();
         let recovered = |outcome| recording.recovered.values().filter(|&&each| each == outcome).count() as u64;
         Self {
@@ -110,9 +111,10 @@ const MIN_USUAL_SHARE: f64 = 0.75;
 impl<'a> Mix<'a> {
     fn of(point: &'a Point, window: Duration) -> Self {
         let is_steady = !point.faults().iter().any(|fault| matches!(fault.kind, FaultKind::Load { .. }));
-        let crossing = (1.0 - point.transactions.audits) * point.transactions.cross;
+        let transfer = Transfer::of(point);
+        let crossing = (1.0 - transfer.settings.audits) * transfer.settings.cross;
         let rate = point.load.arrival.rate().filter(|_| is_steady);
-        Self { point, transfer: Transfer::of(point), window, crossing, rate }
+        Self { point, transfer, window, crossing, rate }
     }
 
     /// Returns the predictions for this mix of transactions.
@@ -120,7 +122,7 @@ impl<'a> Mix<'a> {
     /// Each call that can fail is repeated `failures / (1 - failures)` times, less the retries that `notify` gives up.
     /// A share of `failures` to the power of `tries` of these calls runs out of attempts.
     fn theory(&self) -> SettlementTheory {
-        let settings = self.point.transactions;
+        let settings = self.transfer.settings;
         let scheme = settings.rules.scheme;
         let calls = self.transfer.calls;
         let usual = self.usual();
@@ -164,14 +166,14 @@ impl<'a> Mix<'a> {
     /// Returns the way that most transactions take. With a relay its times are spread, and any others move their median.
     fn usual(&self) -> Option<Timing> {
         let trips = Trips::of(self.point)?;
-        let rollback = self.point.transactions.rollback;
+        let rollback = self.transfer.settings.rollback;
         let least = if self.transfer.calls.relay.is_zero() { MIN_USUAL_SHARE } else { 1.0 };
         let committed = (self.crossing * (1.0 - rollback) >= least).then(|| self.transfer.committed(trips));
         committed.or_else(|| self.transfer.rolled_back(trips).filter(|_| self.crossing * rollback >= least))
     }
 
     fn anomalies(&self) -> Option<f64> {
-        let settings = self.point.transactions;
+        let settings = self.transfer.settings;
         let audits = self.in_window(settings.audits).filter(|&audits| audits > 0.0)?;
         if settings.rules.scheme.has_locks() {
             return Some(0.0);
@@ -201,7 +203,7 @@ impl<'a> Mix<'a> {
 
     /// Returns whether other clients begin to recover a transaction before its own client is done with it.
     fn is_taken_over(&self) -> bool {
-        self.point.load.clients > 1 && self.pauses() + self.transfer.calls.reconcile >= self.point.transactions.recheck
+        self.point.load.clients > 1 && self.pauses() + self.transfer.calls.reconcile >= self.transfer.settings.recheck
     }
 
     /// The sum of the pauses between all tries of a call.
@@ -212,7 +214,7 @@ impl<'a> Mix<'a> {
     /// Returns a mean over the transfers across participants, which commit or roll back.
     fn mean(&self, trips: Trips, of: impl Fn(Timing) -> f64) -> f64 {
         let committed = self.transfer.committed(trips);
-        let rollback = self.point.transactions.rollback;
+        let rollback = self.transfer.settings.rollback;
         (1.0 - rollback) * of(committed) + rollback * of(self.transfer.rolled_back(trips).unwrap_or(committed))
     }
 

@@ -5,7 +5,7 @@ use std::time::Duration;
 use quorumbench_protocols::commit::{Costs, Decider, Scheme};
 
 use super::keys::READ_ONLY;
-use super::settings::CallSettings;
+use super::settings::{CallSettings, Transactions};
 use crate::spec::Point;
 
 /// The times from a coordinator to an idle participant and back.
@@ -35,6 +35,7 @@ pub(super) struct Timing {
 #[derive(Clone, Copy)]
 pub(super) struct Transfer<'a> {
     point: &'a Point,
+    pub(super) settings: Transactions,
     pub(super) calls: CallSettings,
     pub(super) participants: u32,
     pub(super) costs: Costs,
@@ -46,7 +47,7 @@ pub(super) fn settling_time(point: &Point) -> Duration {
         return Duration::ZERO;
     }
     let transfer = Transfer::of(point);
-    transfer.slowest().settled.max(point.transactions.recheck).max(transfer.calls.reconcile)
+    transfer.slowest().settled.max(transfer.settings.recheck).max(transfer.calls.reconcile)
 }
 
 impl Trips {
@@ -76,13 +77,13 @@ impl Trips {
 
 impl<'a> Transfer<'a> {
     pub(super) fn of(point: &'a Point) -> Self {
-        let settings = point.transactions;
+        let settings = Transactions::of(point);
         let calls = CallSettings::of(point);
         let participants = if settings.cross > 0.0 { u32::from(settings.participants) } else { 1 };
         let mut costs = settings.rules.costs(calls.sequencing, participants);
         // A branch that only reads is not told the outcome (XA, section 2.3.2).
         costs.records -= point.get::<u32>(&READ_ONLY);
-        Self { point, calls, participants, costs }
+        Self { point, settings, calls, participants, costs }
     }
 
     /// Returns the way of a transfer that commits.
@@ -95,7 +96,7 @@ impl<'a> Transfer<'a> {
     ///   ever roll back.
     pub(super) fn committed(&self, Trips { question, round }: Trips) -> Timing {
         let Self { calls: CallSettings { sequencing, step, relay, .. }, participants, costs, .. } = *self;
-        let rules = self.point.transactions.rules;
+        let rules = self.settings.rules;
         let payees = participants - 1;
         let is_in_turn = sequencing.serial || rules.scheme == Scheme::Saga;
         let later_steps = if is_in_turn { payees } else { 0 };
@@ -144,7 +145,7 @@ impl<'a> Transfer<'a> {
     pub(super) fn rolled_back(&self, trips: Trips) -> Option<Timing> {
         let Trips { question, round } = trips;
         let committed = self.committed(trips);
-        let rules = self.point.transactions.rules;
+        let rules = self.settings.rules;
         let ended =
             |answered, settled, records| Timing { answered, settled, half_done: Duration::ZERO, records, ..committed };
         let without = |rounds: u32, records| {
@@ -176,7 +177,7 @@ impl<'a> Transfer<'a> {
         let marks = u32::from(sequencing.marks || sequencing.handover);
         let rounds_back_and_forth = steps * (2 + marks + u32::from(sequencing.handover));
         let half_done = round * rounds_back_and_forth + (step + relay) * steps;
-        let has_opening = self.point.transactions.rules.decider == Decider::Central && !sequencing.handover;
+        let has_opening = self.settings.rules.decider == Decider::Central && !sequencing.handover;
         let other_rounds = 1 + u32::from(has_opening);
         let answered = half_done + round * other_rounds;
         let closings = if sequencing.handover { self.participants - 1 } else { 1 };
@@ -190,7 +191,7 @@ impl<'a> Transfer<'a> {
         let mut slow = *self;
         slow.calls.relay *= 2;
         let committed = slow.committed(trips);
-        let rolled_back = slow.rolled_back(trips).filter(|_| self.point.transactions.rollback > 0.0);
+        let rolled_back = slow.rolled_back(trips).filter(|_| self.settings.rollback > 0.0);
         rolled_back.filter(|timing| timing.settled > committed.settled).unwrap_or(committed)
     }
 }

@@ -3,10 +3,11 @@
 use quorumbench_protocols::commit::Scheme;
 
 use super::results::TransactionResult;
+use super::settings::Transactions;
 use super::timing::Transfer;
 use crate::diagnosis::doubts::{Repetition, WarningKind, WarningSeverity, loss_or_violation, warning};
 use crate::results::PointRecord;
-use crate::spec::{Transactions, duration_text};
+use crate::spec::duration_text;
 use crate::text::{thousands, time_text};
 
 #[rustfmt::skip]
@@ -22,9 +23,10 @@ pub(super) const WARNING_KINDS: &[WarningKind] = &[
 
 fn short_vote_timeout(Repetition { point, measured, record, .. }: &Repetition<'_>) -> Option<String> {
     let transactions = &TransactionResult::of(point, measured)?;
-    let timeout = duration_text(point.transactions.vote_timeout);
+    let Transactions { vote_timeout, .. } = Transactions::of(point);
+    let timeout = duration_text(vote_timeout);
     let voted = Transfer::of(point).slowest().voted;
-    if voted >= point.transactions.vote_timeout {
+    if voted >= vote_timeout {
         let voted = time_text(voted.as_nanos() as f64);
         return Some(format!(
             "transactions.vote_timeout is {timeout}, but votes take {voted}, so that attempts abort; raise it"
@@ -40,7 +42,7 @@ fn short_vote_timeout(Repetition { point, measured, record, .. }: &Repetition<'_
 
 fn short_recheck(Repetition { point, measured, record, .. }: &Repetition<'_>) -> Option<String> {
     let transactions = &TransactionResult::of(point, measured)?;
-    let Transactions { recheck, rules, .. } = point.transactions;
+    let Transactions { recheck, rules, .. } = Transactions::of(point);
     let is_slow = record.faults.is_empty() && u128::from(transactions.settled_ns.p50) > recheck.as_nanos()
         || is_common(record, transactions, transactions.in_doubt);
     (rules.scheme != Scheme::None && (is_slow || Transfer::of(point).slowest().settled > recheck)).then(|| {

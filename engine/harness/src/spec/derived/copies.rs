@@ -10,23 +10,23 @@ use crate::spec::settings::point::Point;
 impl Point {
     /// Number of voters in each consensus group.
     pub fn copies(&self) -> usize {
-        if self.has_partial_replicas() { self.cluster.copies } else { self.voters() / self.cores() }
+        if self.has_partial_replicas() { self.cluster.copies } else { self.voters() / self.cluster.cores }
     }
 
     /// Returns whether each consensus group is on only some of the replicas, or of their cores.
     pub fn is_sharded(&self) -> bool {
-        self.has_partial_replicas() || self.cores() > 1
+        self.has_partial_replicas() || self.cluster.cores > 1
     }
 
     /// Returns whether a replica holds only some of the consensus groups, on all its cores together.
     pub(crate) fn has_partial_replicas(&self) -> bool {
-        (1..self.servers()).contains(&self.cluster.copies)
+        (1..self.cluster.replicas).contains(&self.cluster.copies)
     }
 
     /// The first voters of a consensus group. Groups take the cores in turn. Each takes the replicas after those of the previous
     /// one on its core, in a circle.
     pub fn voters_of(&self, group: u16) -> PeerSet {
-        (0..self.copies()).map(|copy| NodeId(self.replica_of(group, copy) as u32)).collect()
+        (0..self.copies()).map(|copy| NodeId(self.node_of_copy(group, copy) as u32)).collect()
     }
 
     /// The consensus groups that a replica takes part in, in ascending order.
@@ -37,18 +37,18 @@ impl Point {
     }
 
     /// The first leader of a group, such that groups on the same replicas are led by each of them in turn. Each core continues
-    /// where the previous one has ended, so that no server leads two groups while another leads none.
+    /// where the previous one has ended, so that no replica leads two groups while another leads none.
     pub(in crate::spec) fn leader_in_turn(&self, group: u16) -> usize {
-        let order = |group: u16| (usize::from(group) % self.cores(), group);
-        let first_server = |group: u16| self.server_of(self.replica_of(group, 0));
+        let order = |group: u16| (usize::from(group) % self.cluster.cores, group);
+        let first_replica = |group: u16| self.replica_of(self.node_of_copy(group, 0));
         let earlier = (0..self.cluster.groups).filter(|&other| order(other) < order(group));
-        let alike = earlier.filter(|&other| first_server(other) == first_server(group));
-        self.replica_of(group, alike.count() % self.copies().max(1))
+        let alike = earlier.filter(|&other| first_replica(other) == first_replica(group));
+        self.node_of_copy(group, alike.count() % self.copies().max(1))
     }
 
-    fn replica_of(&self, group: u16, copy: usize) -> usize {
-        let (core, on_core) = (usize::from(group) % self.cores(), usize::from(group) / self.cores());
-        core * self.servers() + (on_core * self.copies() + copy) % (self.voters() / self.cores()).max(1)
+    fn node_of_copy(&self, group: u16, copy: usize) -> usize {
+        let (core, on_core) = (usize::from(group) % self.cluster.cores, usize::from(group) / self.cluster.cores);
+        core * self.cluster.replicas + (on_core * self.copies() + copy) % (self.voters() / self.cluster.cores).max(1)
     }
 }
 
@@ -58,7 +58,7 @@ pub(in crate::spec) static KEYS_OF_ALL_GROUPS: [&Key; 6] = [&OBSERVERS, &LEADER,
 /// Finds a setting that excludes the number of copies.
 pub(in crate::spec) fn conflict(point: &Point) -> Option<Conflict> {
     let cluster = &point.cluster;
-    let (copies, replicas, protocol) = (cluster.copies, point.servers(), cluster.protocol);
+    let (copies, replicas, protocol) = (cluster.copies, point.cluster.replicas, cluster.protocol);
     let places = copies * usize::from(cluster.groups);
     let (key, wrong, help) = if copies > replicas {
         (&REPLICAS, format!("{replicas}: a replica holds one copy at most"), format!("it can be at most {replicas}"))

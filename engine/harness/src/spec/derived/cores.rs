@@ -1,9 +1,7 @@
 //! `cluster.cores`: replicas that divide their consensus groups among several threads.
 //!
 //! The cores of a replica share no state, so each is a node of its own, with its own connections and log. With R replicas, node `i`
-//! is core `i / R` of replica `i % R`. A config is validated while it has one node for each replica, and is expanded afterwards. From
-//! then on, the released field `cluster.replicas` counts the nodes. Only this file reads it: other code says whether it means
-//! [`Point::servers`] or [`Point::replica_nodes`].
+//! is core `i / R` of replica `i % R`. A config is validated while it has one node for each replica, and is expanded afterwards.
 
 use quorumbench_protocols::{NodeId, PeerSet};
 
@@ -15,24 +13,10 @@ use crate::spec::keys::{self, BANDWIDTH, CORES, EMULATION, GROUPS, MAX_GROUPS, P
 use crate::spec::settings::point::Point;
 
 impl Point {
-    /// Returns the number of nodes of each replica.
-    pub fn cores(&self) -> usize {
-        self.cores.max(1)
-    }
-
-    /// Returns the number of replicas, however many cores each has. The first nodes are their first cores.
-    pub fn servers(&self) -> usize {
-        self.cluster.replicas / self.cores()
-    }
-
-    /// Returns the number of nodes of all replicas, one for each core. The clients' ids follow theirs.
+    /// Returns the number of nodes on the transport that are no clients: one for each core of each replica, or for each worker of
+    /// trials. The clients' ids follow theirs.
     pub const fn replica_nodes(&self) -> usize {
-        self.cluster.replicas
-    }
-
-    /// Returns the number of threads or processes that share the nodes of trials, in a point from [`Self::on_cores`].
-    pub const fn workers(&self) -> usize {
-        self.cluster.replicas
+        if self.cluster.workers > 0 { self.cluster.workers } else { self.cluster.replicas * self.cluster.cores }
     }
 
     /// Adds up the values of each replica's cores, which come with their node ids. A replica without any value is left out.
@@ -41,64 +25,66 @@ impl Point {
         of_nodes: impl IntoIterator<Item = (usize, T)>,
         plus: fn(T, T) -> T,
     ) -> Vec<T> {
-        let mut sums = vec![None; self.servers()];
+        let mut sums = vec![None; self.cluster.replicas];
         for (node, value) in of_nodes {
-            let sum = &mut sums[self.server_of(node)];
+            let sum = &mut sums[self.replica_of(node)];
             *sum = Some(sum.map_or(value, |sum| plus(sum, value)));
         }
         sums.into_iter().flatten().collect()
     }
 
-    /// Returns the first core of the replica that a node belongs to. A client has only one.
-    pub(crate) fn server_of(&self, node: usize) -> usize {
-        if self.cores > 1 && node < self.replica_nodes() { node % self.servers() } else { node }
+    /// Returns the replica that a node belongs to, whose id is that of its first core. A client keeps its id.
+    pub(crate) fn replica_of(&self, node: usize) -> usize {
+        if self.cluster.cores > 1 && node < self.replica_nodes() { node % self.cluster.replicas } else { node }
     }
 
     /// Returns all nodes of the replicas that have one of these.
     pub(crate) fn with_all_cores(&self, nodes: PeerSet) -> PeerSet {
-        let cores = |node: NodeId| (0..self.cores()).map(move |core| self.node_on(core, node.0 as usize));
+        let cores = |node: NodeId| (0..self.cluster.cores).map(move |core| self.node_on(core, node.0 as usize));
         nodes.iter().flat_map(cores).map(|node| NodeId(node as u32)).collect()
     }
 
     /// Returns those of the nodes that are the first core of a replica.
     pub(crate) fn first_cores(&self, nodes: PeerSet) -> PeerSet {
-        nodes.minus(nodes.minus(PeerSet::first(self.servers())))
+        nodes.minus(nodes.minus(PeerSet::first(self.cluster.replicas)))
     }
 
     /// Returns the given core of the replica that `node` belongs to.
     pub(crate) fn node_on(&self, core: usize, node: usize) -> usize {
-        core * self.servers() + self.server_of(node)
+        core * self.cluster.replicas + self.replica_of(node)
     }
 
     /// Returns whether two nodes have a connection: a core has one only to the same core of other replicas, and to the clients.
     pub(crate) fn are_connected(&self, one: usize, other: usize) -> bool {
-        self.cores <= 1 || one.max(other) >= self.replica_nodes() || one / self.servers() == other / self.servers()
+        self.cluster.cores <= 1
+            || one.max(other) >= self.replica_nodes()
+            || one / self.cluster.replicas == other / self.cluster.replicas
     }
 
     /// Names a node of a replica for a message: `replica 2`, or `core 1 of replica 2`.
     pub fn replica_name(&self, node: usize) -> String {
-        if self.cores <= 1 {
+        if self.cluster.cores <= 1 {
             return format!("replica {node}");
         }
-        format!("core {} of replica {}", node / self.servers(), self.server_of(node))
+        format!("core {} of replica {}", node / self.cluster.replicas, self.replica_of(node))
     }
 
     /// Returns the keys to raise for a further core; `None` if the config can have no more.
     pub(crate) fn keys_for_more_cores(&self) -> Option<&'static str> {
-        let fits = self.replica_nodes() + self.servers() <= MAX_NODES;
+        let fits = self.replica_nodes() + self.cluster.replicas <= MAX_NODES;
         if self.coordinate(&CORES).is_none() || !fits || conflict_of_any_cores(self).is_some() {
             return None;
         }
         // One group is the default, which further cores replace.
         let is_fixed = self.coordinate(&GROUPS) != Some(&Value::Auto) && self.cluster.groups > 1;
-        let lacks_groups = usize::from(self.cluster.groups) < min_groups(self, self.cores() + 1);
+        let lacks_groups = usize::from(self.cluster.groups) < min_groups(self, self.cluster.cores + 1);
         Some(if is_fixed && lacks_groups { "cluster.cores with cluster.groups" } else { "cluster.cores" })
     }
 
     /// Gives each core of each replica a group to lead, if the config leaves the number of groups open.
     pub(in crate::spec) fn settle_groups(&mut self) {
         if self.coordinate(&GROUPS) == Some(&Value::Auto) {
-            self.cluster.groups = (self.servers() * self.get::<usize>(&CORES)).min(MAX_GROUPS as usize) as u16;
+            self.cluster.groups = (self.cluster.replicas * self.get::<usize>(&CORES)).min(MAX_GROUPS as usize) as u16;
         }
     }
 }
@@ -114,8 +100,7 @@ pub(in crate::spec) fn assume_groups(settings: &mut [Vec<Value>], is_given: impl
 /// Gives each core of each replica a node.
 pub(in crate::spec) fn lay(drafts: &mut [Draft]) {
     for Draft { point, .. } in drafts {
-        point.cores = point.get(&CORES);
-        point.cluster.replicas *= point.cores;
+        point.cluster.cores = point.get(&CORES);
     }
 }
 
@@ -125,7 +110,7 @@ pub(in crate::spec) fn conflict(point: &Point) -> Option<Conflict> {
     if cores == 1 {
         return None;
     }
-    let (replicas, groups) = (point.servers(), usize::from(point.cluster.groups));
+    let (replicas, groups) = (point.cluster.replicas, usize::from(point.cluster.groups));
     let min_groups = min_groups(point, cores);
     let (key, wrong, help) = if replicas * cores > MAX_NODES {
         let wrong = format!("{replicas}: that is {} cores in all, and {MAX_NODES} is the most", replicas * cores);
@@ -143,7 +128,7 @@ pub(in crate::spec) fn conflict(point: &Point) -> Option<Conflict> {
 
 /// Returns the fewest groups that leave none of so many cores idle.
 fn min_groups(point: &Point, cores: usize) -> usize {
-    cores * point.servers().div_ceil(point.copies().max(1))
+    cores * point.cluster.replicas.div_ceil(point.copies().max(1))
 }
 
 /// Finds a setting that excludes more than one core.
@@ -184,7 +169,7 @@ mod tests {
         for point in points("cores=[1,2,5] replicas=[3,5]").expect("valid") {
             let mut leaders: Vec<_> = (0..point.cluster.groups).filter_map(|group| point.first_leader(group)).collect();
             leaders.sort_unstable();
-            assert_eq!(leaders, (0..point.servers() * point.cores()).collect::<Vec<_>>());
+            assert_eq!(leaders, (0..point.cluster.replicas * point.cluster.cores).collect::<Vec<_>>());
         }
     }
 
@@ -197,8 +182,8 @@ mod tests {
             for group in 0..point.cluster.groups {
                 let voters = point.voters_of(group);
                 assert_eq!(point.first_cores(point.with_all_cores(voters)).len(), 3, "{set}");
-                let core = usize::from(group) % point.cores();
-                assert!(voters.iter().all(|id| id.0 as usize / point.servers() == core), "{set}");
+                let core = usize::from(group) % point.cluster.cores;
+                assert!(voters.iter().all(|id| id.0 as usize / point.cluster.replicas == core), "{set}");
             }
             assert!((0..point.replica_nodes()).all(|id| !point.groups_of(NodeId(id as u32)).is_empty()), "{set}");
         }
@@ -207,13 +192,16 @@ mod tests {
     #[test]
     fn with_one_group_for_each_core_the_leaders_are_on_different_replicas() {
         let point = points("cores=3 groups=3").expect("valid").remove(0);
-        assert_eq!([0, 1, 2].map(|group| point.first_leader(group).map(|id| point.server_of(id))), [0, 1, 2].map(Some));
+        assert_eq!(
+            [0, 1, 2].map(|group| point.first_leader(group).map(|id| point.replica_of(id))),
+            [0, 1, 2].map(Some)
+        );
     }
 
     #[test]
     fn the_cores_of_a_replica_add_up_to_one_value() {
         let point = points("cores=2").expect("valid").remove(0);
-        assert_eq!((point.servers(), point.replica_nodes()), (3, 6));
+        assert_eq!((point.cluster.replicas, point.replica_nodes()), (3, 6));
         assert_eq!(point.by_replica([(0, 1), (2, 10), (3, 2), (5, 20)], u64::saturating_add), [3, 30]);
     }
 

@@ -11,7 +11,7 @@ use crate::spec::settings::point::Point;
 impl Point {
     /// Returns a replica's disk in virtual time.
     pub fn disk_of(&self, replica: usize) -> VirtualDisk {
-        let replica = self.server_of(replica);
+        let replica = self.replica_of(replica);
         self.disks.iter().find(|(id, _)| *id == replica).map_or_else(|| self.usual_disk(), |(_, disk)| disk.clone())
     }
 
@@ -61,7 +61,7 @@ pub(in crate::spec) fn lay(
         let points = drafts.iter_mut().map(|draft| &mut draft.point).filter(|point| point.has_virtual_disks());
         let mut is_used = [&PROTOCOL, &TRANSPORT].into_iter().any(&is_overridden);
         for point in points {
-            let replicas = point.servers();
+            let replicas = point.cluster.replicas;
             if id >= replicas {
                 let help = format!("ids are from 0 to {}", replicas - 1);
                 return refusal(format!("{REPLICA} {id} with {REPLICAS} {replicas}"), help);

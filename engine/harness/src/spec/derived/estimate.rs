@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use crate::registry::{self, Role};
 use crate::spec::keys::STREAM;
-use crate::spec::keys::key::{Draft, Key};
+use crate::spec::keys::key::Key;
 use crate::spec::keys::value::{Kind, Value};
 use crate::spec::settings::point::Point;
 use crate::text::joined;
@@ -31,12 +31,9 @@ impl Point {
     pub(crate) fn with_trials(&self, trials: usize) -> Self {
         let (key, _) = self.trials();
         let most = if let Kind::Count { max, .. } = key.kind { max } else { u64::MAX };
-        let value = Value::Count(most.min(trials as u64));
-        let mut draft = Draft { point: self.clone(), ..Draft::blank() };
-        key.apply(&mut draft, &value);
-        draft.point.family_values.retain(|(coordinate, _)| coordinate != key.coordinate);
-        draft.point.family_values.push((key.coordinate.into(), value.to_toml()));
-        draft.point
+        let mut point = self.clone();
+        point.set(key, Value::Count(most.min(trials as u64)));
+        point
     }
 
     /// Returns the key for the number of trials, and its value. The protocol must run trials.

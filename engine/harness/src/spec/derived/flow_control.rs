@@ -31,7 +31,7 @@ impl Point {
     fn pipeline_bytes(&self) -> Option<usize> {
         let bytes_per_s = self.replicated_bytes_per_s()?;
         let hops = self.hops(0, self.first_leader(0)?).iter().map(|hop| hop.relays.len() + 1).max().unwrap_or(1);
-        let groups_led = usize::from(self.cluster.groups).div_ceil(self.servers());
+        let groups_led = usize::from(self.cluster.groups).div_ceil(self.cluster.replicas);
         let queue = (MAX_QUEUE / groups_led as u32).max(MIN_QUEUE);
         let time = 2 * self.slowest_commit(hops as u32, bytes_per_s) + queue;
         let slot_bytes = Head::BYTES + Batch::HEADER_BYTES + self.full_batch() * self.command_bytes();
@@ -68,7 +68,7 @@ impl Point {
         let links = self.pairs().filter(|&(from, to)| from.max(to) < replicas);
         let link =
             links.map(|(from, to)| speed(self.way(from, to).bandwidth)).reduce(f64::max).unwrap_or(f64::INFINITY);
-        let disk = (0..self.servers()).map(|id| speed(self.disk_of(id).bandwidth)).fold(0.0, f64::max);
+        let disk = (0..self.cluster.replicas).map(|id| speed(self.disk_of(id).bandwidth)).fold(0.0, f64::max);
         let bytes_per_s = (speed(self.nic()) / copies.max(1.0)).min(link * (own_links.len() as f64 / copies).max(1.0));
         Some(bytes_per_s.min(disk)).filter(|bytes_per_s| bytes_per_s.is_finite())
     }
@@ -78,7 +78,7 @@ impl Point {
     fn slowest_commit(&self, hops: u32, bytes_per_s: f64) -> Duration {
         let ways = self.pairs().map(|(from, to)| self.way(from, to));
         let way = ways.map(|way| way.delay + 2 * way.jitter).max().unwrap_or_default();
-        let sync_ns = (0..self.servers()).map(|id| self.disk_of(id).sync.quantile_ns(0.99)).max().unwrap_or(0);
+        let sync_ns = (0..self.cluster.replicas).map(|id| self.disk_of(id).sync.quantile_ns(0.99)).max().unwrap_or(0);
         // A disk writes nothing during the fixed time of a sync. The busier it is, the more bytes each sync must therefore have.
         let utilisation = self.cost.disk_bandwidth.map_or(0.0, |bandwidth| bytes_per_s / bandwidth as f64);
         let stretch = 1.0 / (1.0 - utilisation.min(MAX_DISK_UTILISATION));

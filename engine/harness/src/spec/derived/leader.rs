@@ -83,7 +83,7 @@ impl Point {
     pub fn homes(&self) -> usize {
         let protocol = self.cluster.protocol;
         match self.coordinate(&PROPOSERS) {
-            _ if protocol.merges() || protocol.is_chain() => self.servers(),
+            _ if protocol.merges() || protocol.is_chain() => self.cluster.replicas,
             Some(Value::Auto) => self.most_proposers().min(self.load.clients),
             _ => self.cluster.proposers,
         }
@@ -91,7 +91,7 @@ impl Point {
 
     /// Returns the number of replicas that are no observers, and at least 1 in a config that is yet to be refused.
     pub(in crate::spec) fn most_proposers(&self) -> usize {
-        self.servers().saturating_sub(self.cluster.observers).max(1)
+        self.cluster.replicas.saturating_sub(self.cluster.observers).max(1)
     }
 
     /// Returns the mode that clients ask for if they send reads in batches of their own.

@@ -19,7 +19,7 @@ use crate::spec::settings::point::Point;
 impl Point {
     /// Properties of the link between two nodes; replicas are numbered before clients.
     pub fn way(&self, from: usize, to: usize) -> Way {
-        let (from, to) = (self.server_of(from), self.server_of(to));
+        let (from, to) = (self.replica_of(from), self.replica_of(to));
         let mut usual = Way { delay: self.distance(from, to), ..self.network.usual };
         if let Some(loss) = self.client_loss
             && self.client_index(from.max(to)).is_some()
@@ -48,8 +48,8 @@ impl Point {
         let nodes = self.nodes();
         let owner = |link: usize| {
             let (from, to) = (link / nodes, link % nodes);
-            let is_shared = self.cores() > 1 && self.way(from, to).bandwidth.is_some();
-            if is_shared { self.server_of(from) * nodes + self.server_of(to) } else { link }
+            let is_shared = self.cluster.cores > 1 && self.way(from, to).bandwidth.is_some();
+            if is_shared { self.replica_of(from) * nodes + self.replica_of(to) } else { link }
         };
         (0..nodes * nodes).map(owner).collect()
     }
@@ -268,7 +268,7 @@ fn says_something(table: &Table<'_>) -> Option<Wrong> {
 }
 
 fn leads_somewhere(table: &Table<'_>, points: &[&Point]) -> Option<Wrong> {
-    let fewest = points.iter().copied().map(Point::servers).min()?;
+    let fewest = points.iter().map(|point| point.cluster.replicas).min()?;
     for (key, end) in [(&FROM, table.link.from), (&TO, table.link.to)] {
         if let LinkEnd::Replica(id) = end
             && id as usize >= fewest

@@ -67,7 +67,7 @@ impl Point {
 
     /// Returns the number of replicas that have a key.
     pub(crate) fn holders(&self) -> usize {
-        if self.is_sharded() { self.copies() } else { self.servers() }
+        if self.is_sharded() { self.copies() } else { self.cluster.replicas }
     }
 }
 

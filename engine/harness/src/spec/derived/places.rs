@@ -14,7 +14,7 @@ impl Point {
     pub(crate) fn region_of(&self, node: usize) -> usize {
         let Some(regions) = &self.network.round_trips else { return 0 };
         self.client_index(node)
-            .map_or_else(|| regions.of_replica(self.server_of(node)), |client| regions.of_client(client))
+            .map_or_else(|| regions.of_replica(self.replica_of(node)), |client| regions.of_client(client))
     }
 
     /// Returns a node's index among the clients; `None` for a replica, or a node that gossips.

@@ -6,7 +6,8 @@ use crate::spec::settings::point::Point;
 impl Point {
     /// The basis of a replica's next snapshot, with [`SnapshotBasis::Auto`] resolved.
     pub fn snapshot_basis(&self) -> SnapshotBasis {
-        let has_simulated_disk = || self.is_virtual() && (0..self.servers()).any(|id| self.disk_of(id).takes_time());
+        let has_simulated_disk =
+            || self.is_virtual() && (0..self.cluster.replicas).any(|id| self.disk_of(id).takes_time());
         match self.cluster.snapshot_basis {
             SnapshotBasis::Auto if self.storage.durability != Durability::None || has_simulated_disk() => {
                 SnapshotBasis::Delivered

@@ -14,6 +14,7 @@ use crate::spec::keys::{
     RMW, SEGMENT, SNAPSHOT_BASIS, SNAPSHOT_BYTES, SNAPSHOT_SLOTS, STORAGE_LINGER, THREADS, TRANSPORT, WAIT, WINDOW,
     WRITES, point_keys,
 };
+use crate::spec::parsing::description_file::DescriptionFacts;
 use crate::spec::parsing::scalar::scalar;
 use crate::spec::settings::names::{
     Durability, EntryName, Pin, Placement, ProtocolName, TCP, TransportName, transport_named,
@@ -23,6 +24,20 @@ use crate::spec::settings::routing::Routing;
 use crate::text::joined;
 
 impl Point {
+    /// Returns the facts of the point's system, if a file describes it.
+    pub(crate) fn described(&self) -> Option<DescriptionFacts> {
+        self.cluster.protocol.info().system?.described
+    }
+
+    /// Returns whether the point's clients speak `lines` or HTTP.
+    pub(crate) fn has_text_protocol(&self) -> bool {
+        self.described().is_some_and(|facts| facts.has_text_protocol)
+    }
+
+    pub(crate) fn has_driver(&self) -> bool {
+        self.described().is_some_and(|facts| facts.has_driver)
+    }
+
     /// Returns the text of one of the system's own keys, unless it is left at `auto`.
     pub(crate) fn system_text(&self, name: &str) -> Option<&str> {
         self.settings.text(name).ok().filter(|&text| text != AUTO && self.cluster.protocol.is_system())
@@ -224,7 +239,7 @@ pub(in crate::spec) fn assume(settings: &mut [Vec<Value>], is_given: impl Fn(&Ke
 
 /// Returns the durability that a system has, unless the config sets it.
 fn durability_of(system: ProtocolName) -> Durability {
-    system.info().system.and_then(|info| info.description?.durability).unwrap_or(Durability::Fsync)
+    system.info().system.and_then(|info| info.described?.durability).unwrap_or(Durability::Fsync)
 }
 
 pub(in crate::spec) fn conflict(settings: &[Vec<Value>]) -> Option<Conflict> {
@@ -246,7 +261,7 @@ fn ignored_list(system: ProtocolName, settings: &[Vec<Value>]) -> Option<Conflic
 
 /// Lists the keys that no template of a described system uses, each with its placeholder.
 fn not_passed_on(system: ProtocolName) -> impl Iterator<Item = (&'static Key, &'static str)> {
-    let description = system.info().system.and_then(|info| info.description);
+    let description = system.info().system.and_then(|info| info.described);
     let keys = description.into_iter().flat_map(|description| {
         [
             (!description.takes_election_timeout).then_some((&ELECTION_TIMEOUT, "election_ms")),

@@ -81,12 +81,12 @@ mod tests {
     fn other_hosts_decide_for_the_points_that_were_chosen() {
         let spec = Spec::parse("name = 'x'", "x.toml", &["transport=[quic,tcp]".into(), "replicas=[3,5]".into()]);
         let spec = spec.expect("a config");
-        let is_chosen = |point: &&Point| point.servers() == 5 && point.cluster.transport.is_tcp();
+        let is_chosen = |point: &&Point| point.cluster.replicas == 5 && point.cluster.transport.is_tcp();
         let chosen = spec.points().iter().position(|point| is_chosen(&point)).expect("a point");
         for (has_rings, transport) in [(true, TransportName::Uring), (false, TransportName::TokioTcp)] {
             let there = spec.clone().only(&[chosen]).with_rings(has_rings);
             let points: Vec<_> =
-                there.points().iter().map(|point| (point.cluster.transport, point.servers())).collect();
+                there.points().iter().map(|point| (point.cluster.transport, point.cluster.replicas)).collect();
             assert_eq!((points, there.chosen()), (vec![(transport, 5)], Some(&[chosen][..])));
             assert_eq!(there.resolved()["cluster"]["transport"][1], transport.name(), "a resumed run has it too");
         }

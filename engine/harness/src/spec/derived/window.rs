@@ -111,7 +111,7 @@ pub(in crate::spec) fn lay(drafts: &mut [Draft]) {
         // A longer backlog than the largest window might not fit into that queue.
         let fits_queue = point.max_in_flight().div_ceil(point.full_batch()) <= MAX_SLOTS && !point.batches_at_leader();
         if point.has_auto_window && is_bound_by_cpu && has_queue && fits_queue {
-            let slots = MAX_CACHED_SLOTS * point.cores() / usize::from(point.cluster.groups);
+            let slots = MAX_CACHED_SLOTS * point.cluster.cores / usize::from(point.cluster.groups);
             point.batch.window = point.batch.window.min(slots.max(point.load.clients * PARTIAL_BATCHES));
         }
     }

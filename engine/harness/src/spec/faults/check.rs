@@ -192,7 +192,7 @@ fn in_window(setting: &Setting<'_>, run: Run) -> Option<Wrong> {
 
 fn at_point(setting: &Setting<'_>, point: &Point, spares: usize) -> Option<Wrong> {
     let (kind, target, cluster) = (setting.name(), setting.first().target, &point.cluster);
-    let (protocol, replicas) = (cluster.protocol, point.servers());
+    let (protocol, replicas) = (cluster.protocol, point.cluster.replicas);
     let of_protocol = |key: &Key, value: &str| format!("{key} \"{value}\" with {PROTOCOL} \"{protocol}\"");
     if let Some(wrong) = systems::at_point(setting) {
         return Some(wrong);
@@ -241,7 +241,7 @@ fn at_point(setting: &Setting<'_>, point: &Point, spares: usize) -> Option<Wrong
                 if kind == FaultName::Restart { format!("\"{kind}\"") } else { format!("\"{kind}\" with {FOR}") };
             let with = format!("{KIND} {what} and {PLACEMENT} \"{}\"", Placement::Processes);
             let complaint = Complaint::new(format!("{with}: it comes back blank without a log, and could vote twice"));
-            let help = if point.description().is_some_and(|description| description.durability.is_some()) {
+            let help = if point.described().is_some_and(|facts| facts.durability.is_some()) {
                 format!("its description has the `durability` \"none\"; use \"pause\", or \"kill\" without {FOR}")
             } else {
                 format!("set {DURABILITY} to \"{}\"", Durability::Fsync)

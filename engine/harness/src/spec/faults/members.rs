@@ -37,7 +37,7 @@ fn unable(setting: &Setting<'_>, all: &[Fault], point: &Point) -> Option<Wrong> 
         FaultKind::Split { .. } if matches!(setting.first().target, Target::Several(Nodes::Region(_))) => return None,
         FaultKind::Split { .. } if point.load.clients < 2 => (
             "a single client: each side needs one".to_owned(),
-            format!("set {} to {}, one beside each replica", keys::CLIENTS, point.servers().max(2)),
+            format!("set {} to {}, one beside each replica", keys::CLIENTS, point.cluster.replicas.max(2)),
         ),
         FaultKind::Reconfigure { .. } if !cluster.protocol.changes_members() => (
             format!("{} \"{}\", whose members are fixed in this implementation", keys::PROTOCOL, cluster.protocol),
@@ -50,8 +50,8 @@ fn unable(setting: &Setting<'_>, all: &[Fault], point: &Point) -> Option<Wrong> 
         FaultKind::Reconfigure { .. } if cluster.groups > 1 => {
             ("several consensus groups".to_owned(), format!("set {} to 1", keys::GROUPS))
         }
-        FaultKind::Reconfigure { .. } if point.servers() + spares(all) >= PeerSet::CAPACITY => (
-            format!("{} replicas in all", point.servers() + spares(all)),
+        FaultKind::Reconfigure { .. } if point.cluster.replicas + spares(all) >= PeerSet::CAPACITY => (
+            format!("{} replicas in all", point.cluster.replicas + spares(all)),
             format!("there are ids for {}, and none is used twice", PeerSet::CAPACITY - 1),
         ),
         _ => return None,

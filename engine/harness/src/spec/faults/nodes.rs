@@ -78,7 +78,8 @@ pub(super) fn missing(setting: &Setting<'_>, spares: usize) -> Option<Wrong> {
 
 fn missing_in(setting: &Setting<'_>, key: &Key, spares: usize) -> Option<Complaint> {
     let (value, cluster) = (setting.value(key)?, &setting.point.cluster);
-    let (protocol, replicas, named) = (cluster.protocol, setting.point.servers(), format!("{key} {}", value.to_toml()));
+    let (protocol, replicas, named) =
+        (cluster.protocol, setting.point.cluster.replicas, format!("{key} {}", value.to_toml()));
     let last_id = match setting.nodes(key) {
         Target::Leader | Target::Follower if protocol.is_leaderless() => {
             let complaint =

@@ -38,7 +38,7 @@ pub(super) fn at_point(setting: &Setting<'_>) -> Option<Wrong> {
 /// Returns whether a key of a fault names the leader or a follower of a system without a status.
 fn names_unknown_role(setting: &Setting<'_>, key: &Key) -> bool {
     let has_target = setting.name().info().takes_target();
-    setting.point.description().is_some_and(|description| !description.has_status())
+    setting.point.described().is_some_and(|facts| !facts.has_status)
         && (has_target || key.name != TARGET.name)
         && matches!(setting.nodes(key), Target::Leader | Target::Follower)
 }

@@ -6,7 +6,6 @@ use std::time::Duration;
 
 use serde_json::{Value as Json, json};
 
-use crate::released::Applies;
 use crate::spec::keys::condition::{Allows, Condition, when};
 use crate::spec::keys::value::{Kind, Value};
 use crate::spec::parsing::error::{Complaint, Source, SpecError};
@@ -29,11 +28,9 @@ pub struct Key {
     pub default: Option<&'static str>,
     /// Allows a list of values, which makes the key an axis of the experiment.
     pub axis: bool,
-    /// Name of the condition under which the key has an effect.
-    pub applies: Applies,
     /// Documentation, in one line.
     pub doc: &'static str,
-    /// The name by which messages call the key, if that is not the released one.
+    /// The name by which messages call the key, if that is not the stored one.
     pub(crate) usual_name: Option<&'static str>,
     /// True if the protocol that its section is named after has declared it.
     pub is_own: bool,
@@ -62,7 +59,7 @@ impl Key {
         if self.section.is_empty() { self.name.to_owned() } else { format!("{}.{}", self.section, self.name) }
     }
 
-    /// Returns the name that readers see: the field's word if there is one, and otherwise the released name.
+    /// Returns the name that readers see: the field's word if there is one, and otherwise the stored name.
     pub(crate) fn label(&self) -> &'static str {
         self.usual_name.unwrap_or(self.name)
     }
@@ -146,7 +143,7 @@ impl Key {
         Self { is_of_streams: true, ..self }
     }
 
-    /// Marks a key that [`Point::get`] reads, of a family whose clients send commands, or beside a released struct.
+    /// Marks a key that [`Point::get`] reads, and that therefore has no field.
     pub(crate) const fn of_family(self) -> Self {
         Self { is_of_family: true, ..self }
     }
@@ -225,7 +222,6 @@ pub(crate) const fn key(name: &'static str, kind: Kind, default: &'static str) -
         kind,
         default: Some(default),
         axis: false,
-        applies: Applies::Always,
         doc: "",
         usual_name: None,
         is_own: false,
@@ -264,7 +260,6 @@ macro_rules! table {
     ($mark:path; $($section:literal { $(#[doc = $doc:literal] $id:ident = $key:expr $(=> $($field:ident).+)?;)+ })+) => {
         $($(#[doc(hidden)] #[allow(unreachable_pub, reason = "the crate above reads only some tables")] pub static $id: Key = Key {
             section: $section,
-            applies: $crate::released::Applies::of($section, $key.name),
             doc: $doc.trim_ascii_start(),
             $(apply: |to, value| to.point.$($field).+ = value.get(),)?
             ..$mark($key)

@@ -148,14 +148,14 @@ table! {
         /// consensus groups over the same nodes and connections; auto for one per core of each replica, which is the default with several cores
         GROUPS = axis("groups", count(1, MAX_GROUPS), "1").or_auto() => cluster.groups;
         /// cores of each replica, among which its groups are divided; each has its own thread, connections and log
-        CORES = axis("cores", count(1, 63), "1").given().of_family();
+        CORES = axis("cores", count(1, 63), "1").given().of_family().applied_by(|to, _| to.point.cluster.cores = 1);
         /// replicas of each group, placed in turn over all replicas; 0 for all
         COPIES = axis("copies", count(0, 63), "0").given().only(WITH_GROUPS) => cluster.copies;
         /// the transport between nodes
         TRANSPORT = axis("transport", Kind::Choice(TRANSPORTS), "tcp").without_commands() => cluster.transport;
         /// threads or processes that nodes share, each with an endpoint of the transport; 0 for one on each core, and at least 2
         HOSTS = Key { usual_name: Some("workers"), ..axis("hosts", count(0, MAX_HOSTS as u64), "0") }
-            .only(WITH_HOSTS).without_commands() => cluster.hosts;
+            .only(WITH_HOSTS).of_trials();
         /// the state machine that commands are applied to
         MACHINE = axis("machine", Kind::Choice(MachineName::CHOICES), "null").given() => cluster.machine;
         /// how nodes wait for input; CPU time per command excludes the polling that block does before it sleeps
@@ -436,7 +436,7 @@ table! {
         });
         /// the regions of the clients, round robin; all for each that has a replica, auto for that of replica 0
         CLIENT_REGIONS = axis("client_regions", Kind::Places, AUTO).only(WITH_REGIONS).applied_by(|to, value| {
-            let replicas = to.point.servers();
+            let replicas = to.point.cluster.replicas;
             if let (Some(regions), Value::Label(names)) = (&mut to.point.network.round_trips, value) {
                 regions.place_clients(names, replicas);
             }
@@ -487,7 +487,7 @@ pub(in crate::spec) fn point_keys() -> &'static [&'static Key] {
 }
 
 /// Returns the keys that no protocol declares for itself.
-fn built_in() -> Vec<&'static Key> {
+pub(in crate::spec) fn built_in() -> Vec<&'static Key> {
     let mut keys = ROWS.to_vec();
     for &key in registry::families().flat_map(|family| family.keys) {
         let end_of_section = keys.iter().rposition(|each| each.section == key.section).map(|last| last + 1);

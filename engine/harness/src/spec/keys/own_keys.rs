@@ -5,7 +5,6 @@ use std::time::Duration;
 use toml::de::DeValue;
 
 use crate::registry::{OwnSetting, SettingForm};
-use crate::released::Applies;
 use crate::spec::keys::conditions::WITH_COMMANDS;
 use crate::spec::keys::key::{DAY, Key, axis, count, duration, size};
 use crate::spec::keys::value::{EXACT, Kind, MAX_WORD, Value};
@@ -30,7 +29,6 @@ pub(in crate::spec) fn own_key(protocol: &'static str, setting: &OwnSetting, is_
     Key {
         section: protocol,
         coordinate: if is_free { name } else { format!("{protocol}_{name}").leak() },
-        applies: Applies::Ordered,
         doc,
         axis: matches!(form, SettingForm::Axis | SettingForm::Paths | SettingForm::WordLists),
         is_own: true,

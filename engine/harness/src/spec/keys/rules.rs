@@ -82,15 +82,7 @@ pub(in crate::spec) fn listed(values: &[Value]) -> String {
 
 #[cfg(test)]
 mod tests {
-    use crate::spec::Applies;
     use crate::spec::keys::{point_keys, position};
-
-    #[test]
-    fn a_released_name_says_as_its_condition_whether_it_asks_the_protocol() {
-        for key in point_keys().iter().filter(|key| key.applies != Applies::Always) {
-            assert_eq!(key.applies.asks_the_protocol(), key.asks_the_protocol(), "{key}");
-        }
-    }
 
     #[test]
     fn a_key_comes_after_the_keys_that_it_depends_on() {

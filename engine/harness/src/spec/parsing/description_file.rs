@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 use toml::de::{DeTable, DeValue};
 
 use super::bundled_systems::BundledSystem;
+use crate::spec::settings::names::Durability;
 use crate::text::files::{MAX_DESCRIPTION, is_absent};
 use crate::text::folded;
 
@@ -17,6 +18,23 @@ pub struct DescriptionFile {
     pub path: PathBuf,
     /// The content, in UTF-8 with line feeds.
     pub text: String,
+}
+
+/// The facts of a parsed description that decide which keys and faults its system takes.
+#[derive(Clone, Copy, Debug)]
+#[expect(clippy::struct_excessive_bools, reason = "each is a property of its own")]
+pub(crate) struct DescriptionFacts {
+    pub(crate) file: &'static DescriptionFile,
+    /// True if a member says whether it leads.
+    pub(crate) has_status: bool,
+    /// True if a process beside each client talks to the members.
+    pub(crate) has_driver: bool,
+    /// True if the clients speak `lines` or HTTP.
+    pub(crate) has_text_protocol: bool,
+    pub(crate) takes_election_timeout: bool,
+    pub(crate) takes_heartbeat: bool,
+    /// `None` if a template passes `storage.durability` on.
+    pub(crate) durability: Option<Durability>,
 }
 
 impl DescriptionFile {

@@ -70,7 +70,7 @@ fn branch<'a>(
     std::iter::repeat_n(draft, values.len()).zip(values).map(move |(mut draft, value)| {
         key.apply(&mut draft, value);
         if key.is_of_family && Some(value) != default {
-            draft.point.family_values.push((key.coordinate.into(), value.to_toml()));
+            draft.point.set(key, value.clone());
         }
         if key.axis && applies {
             draft.point.add_coordinate(key, value.clone());
@@ -153,8 +153,8 @@ fn heartbeat_in_time(point: &Point) -> Option<Conflict> {
 
 fn ports_exist(point: &Point) -> Option<Conflict> {
     let base = usize::from(point.cluster.base_port);
-    let (key, count) = match point.cluster.hosts {
-        _ if point.cluster.protocol.orders() => (&REPLICAS, point.servers()),
+    let (key, count) = match point.get(&HOSTS) {
+        _ if point.cluster.protocol.orders() => (&REPLICAS, point.cluster.replicas),
         0 => (&HOSTS, MAX_HOSTS),
         hosts => (&HOSTS, hosts),
     };
@@ -239,7 +239,7 @@ fn protocol_accepts(point: &Point) -> Option<Conflict> {
 }
 
 fn somebody_votes(point: &Point) -> Option<Conflict> {
-    let (observers, replicas) = (point.cluster.observers, point.servers());
+    let (observers, replicas) = (point.cluster.observers, point.cluster.replicas);
     (observers >= replicas).then(|| Conflict {
         keys: [&OBSERVERS, &REPLICAS],
         message: format!("{OBSERVERS} {observers} of {REPLICAS} {replicas} leave no voter"),
@@ -286,7 +286,7 @@ fn round_is_free(point: &Point) -> bool {
         let way = point.way(from, to);
         (way.delay + way.jitter).is_zero() && bytes_at(way.bandwidth) == 0
     };
-    let (replicas, voters, quorum) = (point.servers(), point.voters(), point.quorums().phase2());
+    let (replicas, voters, quorum) = (point.cluster.replicas, point.voters(), point.quorums().phase2());
     let there_and_back = |a: usize, b: usize| at_once(a, b) && at_once(b, a);
     let decides =
         |leader: usize| (0..voters).filter(|&each| each == leader || there_and_back(leader, each)).count() >= quorum;
@@ -329,7 +329,7 @@ fn stores_have_no_log(point: &Point) -> Option<Conflict> {
 }
 
 fn proposers_exist(point: &Point) -> Option<Conflict> {
-    let (proposers, replicas, clients) = (point.cluster.proposers, point.servers(), point.load.clients);
+    let (proposers, replicas, clients) = (point.cluster.proposers, point.cluster.replicas, point.load.clients);
     let voters = point.most_proposers();
     let (key, most) = match () {
         () if proposers > replicas => (&REPLICAS, format!("{REPLICAS} {replicas}")),

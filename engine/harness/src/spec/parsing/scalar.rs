@@ -15,12 +15,9 @@ use quorumbench_protocols::names::Choice;
 use toml::de::{DeArray, DeValue};
 
 use crate::spec::keys::key::Key;
-use crate::spec::keys::value::{
-    AUTO, EXACT, FromValue, Kind, MAJORITY, MAX_PATH, MAX_WORD, OFF, UNLIMITED, Value, WORD_SIGNS,
-};
+use crate::spec::keys::value::{AUTO, EXACT, Kind, MAJORITY, MAX_PATH, MAX_WORD, OFF, UNLIMITED, Value, WORD_SIGNS};
 use crate::spec::parsing::error::{Complaint, nearest};
 use crate::spec::parsing::ycsb::YcsbWorkload;
-use crate::spec::settings::point::Point;
 use crate::spec::settings::regions::{EVERY_REGION, MAX_PLACES, Regions, name_of, typed_name};
 
 impl Key {
@@ -29,16 +26,6 @@ impl Key {
         let text = self.default?;
         let written = if self.kind.is_verbatim() { DeValue::String(text.into()) } else { scalar(text) };
         Some(Value::read(&written, self).expect("the table's defaults are in range"))
-    }
-}
-
-impl Point {
-    /// Returns the value of a family's key, which therefore needs no field. The value is parsed at each call.
-    pub(crate) fn get<T: FromValue>(&self, key: &Key) -> T {
-        assert!(key.is_of_family, "{key} is read from its field");
-        let stored = self.family_values.iter().find(|(coordinate, _)| coordinate == key.coordinate);
-        let text = stored.map(|(_, text)| text.as_str()).or(key.default).expect("a family's key has a default");
-        Value::read(&scalar(text), key).expect("a value reads back").get()
     }
 }
 

@@ -1,6 +1,7 @@
 //! The typed settings of a point.
 
 pub mod byzantine;
+mod family_values;
 pub(crate) mod implementation;
 pub(crate) mod names;
 pub(super) mod network;

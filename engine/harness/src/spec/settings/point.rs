@@ -8,13 +8,15 @@ use quorumbench_node::load::CommandStream;
 use quorumbench_node::load::batch::BatchHead;
 use quorumbench_node::settings::{Keys, OnConflict, Payloads, Shares, SyncTimes, VirtualDisk};
 use quorumbench_protocols::Settings;
+use quorumbench_protocols::mutant::Switch;
 use quorumbench_protocols::quorum::{self, Quorums};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 use crate::fault_kinds::Fault;
-use crate::released::spec::{Crdt, Database, Gossip, Replication, Swim, Transactions};
+use crate::spec::keys::HOSTS;
 use crate::spec::keys::value::{FromValue, Value};
+use crate::spec::settings::family_values::FamilyValues;
 use crate::spec::settings::names::{
     ArrivalName, Cipher, CounterName, Durability, Emulation, EntryName, MachineName, Mover, Pin, Placement,
     PreloadName, ProtocolName, QuicCongestion, QuicStreams, ReadsMode, SnapshotBasis, ThreadsName, TransportName, Wait,
@@ -44,19 +46,9 @@ pub struct Point {
     pub network: Network,
     /// Virtual time that a simulated node's work takes.
     pub cost: Cost,
-    /// Transactions over the consensus groups.
-    pub transactions: Transactions,
-    /// Rules by which an update spreads.
-    pub gossip: Gossip,
-    /// Rules and trials of failure detection.
-    #[serde(default = "blank")]
-    pub swim: Swim,
-    /// The replicated data type, and how replicas synchronise it.
-    pub crdt: Crdt,
-    /// Method by which database replicas resolve differences.
-    pub database: Database,
-    /// Updates and faults for `crdt` and `database`.
-    pub replication: Replication,
+    /// A bug that a test plants in the protocol.
+    #[serde(skip)]
+    pub mutant: Switch,
     /// Answers after which the window closes and faults go on; `None` if only the clock counts.
     #[serde(default)]
     pub until_answered: Option<u64>,
@@ -72,15 +64,10 @@ pub struct Point {
     /// Values of the protocol's own keys, and the notice of commits.
     #[serde(default)]
     pub settings: Settings,
-    /// Values of the families' keys that differ from their defaults: each key's coordinate, and the value as TOML.
-    #[serde(default)]
-    pub(in crate::spec) family_values: Vec<(String, String)>,
+    pub(in crate::spec) family_values: FamilyValues,
     /// Most nodes of any point of the config that would load cores unevenly if it were pinned; 0 without one.
     #[serde(default)]
     pub(in crate::spec) most_uneven_nodes: usize,
-    /// The nodes of each replica; 0 until the replicas of a valid config are [expanded](crate::spec::derived::cores).
-    #[serde(default)]
-    pub(in crate::spec) cores: usize,
     /// The percentiles of `cost.sync`, unless it is one duration.
     #[serde(default)]
     pub(in crate::spec) sync_spread: Option<SyncTimes>,
@@ -163,15 +150,15 @@ impl Point {
         has_sockets && self.network.emulation != Emulation::Packets && !self.is_attached()
     }
 
-    /// Returns a point of trials as a cluster without clients, whose replicas are the hosts that share its nodes. By default,
+    /// Returns a point of trials with its workers, which are the only nodes on the transport. By default,
     /// each of so many `machines` has one for each of its `cores`.
     #[must_use]
     pub fn on_cores(&self, machines: usize, cores: usize) -> Self {
         let most = self.cluster.nodes.min(MAX_HOSTS);
         let mut point = self.clone();
-        point.cluster.replicas = match self.cluster.hosts {
+        point.cluster.workers = match self.get(&HOSTS) {
             0 => (machines * cores.min(most / machines).max(1)).clamp(2, most),
-            hosts => hosts,
+            workers => workers,
         };
         point.load.clients = 0;
         point
@@ -235,12 +222,14 @@ pub(in crate::spec) const MAX_HOSTS: usize = 63;
 pub struct Cluster {
     /// Protocol that orders the batches.
     pub protocol: ProtocolName,
-    /// Number of replicas, observers and spares included. With `cluster.cores`, each core counts as one.
+    /// Number of replicas, observers and spares included.
     pub replicas: usize,
+    /// Nodes of each replica, one for each of its cores. It is 1 while a config is validated.
+    pub cores: usize,
     /// Number of nodes that gossip.
     pub nodes: usize,
-    /// Threads that share the gossiping nodes on a real transport; 0 for one per core, and at least 2.
-    pub hosts: usize,
+    /// Threads or processes that share these nodes; 0 until [`Point::on_cores`] has counted them for a machine.
+    pub workers: usize,
     /// Replicas after the voters that receive everything and never vote.
     pub observers: usize,
     /// Replicas after the observers that are no members until a fault adds them.

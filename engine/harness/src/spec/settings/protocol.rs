@@ -95,7 +95,7 @@ impl ProtocolName {
 
     /// Returns the file that describes this system; `None` for a protocol that is part of the program.
     pub fn description_file(self) -> Option<&'static DescriptionFile> {
-        Some(&self.info().system?.description?.file)
+        Some(self.info().system?.described?.file)
     }
 
     /// Returns the kind of experiment that the protocol takes part in.

@@ -82,7 +82,7 @@ impl<'a, F: Hosted> TrialConductor<'a, F> {
     pub(super) fn stop(&mut self) -> Result<Vec<HostSummary>, DriveError> {
         self.crew.tell(ToHost::Stop);
         let mut summaries = Vec::new();
-        while summaries.len() < self.point.workers() {
+        while summaries.len() < self.point.cluster.workers {
             if let Some((host, FromHost::Stopped(summary))) = self.hear()? {
                 summaries.push((host, summary));
             }
@@ -102,7 +102,7 @@ impl<'a, F: Hosted> TrialConductor<'a, F> {
 
     fn begin_greeting(&mut self) {
         if self.greeting == 0 {
-            self.greeting = self.point.workers();
+            self.greeting = self.point.cluster.workers;
             self.crew.tell(ToHost::Greet);
         }
     }

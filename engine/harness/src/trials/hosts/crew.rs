@@ -88,7 +88,7 @@ impl HostThreads {
         let failed = DriveError::at(point.cluster.transport.name());
         let network = Network::of(point, 0, clock)?;
         let (ports, endpoints) = endpoint::endpoints(point, endpoint::fresh_run(), clock, &network).map_err(failed)?;
-        let cores = cpus::choose(point.workers());
+        let cores = cpus::choose(point.cluster.workers);
         let start = |(id, (endpoint, _)): (usize, NodeEndpoint)| {
             let (sender, orders) = mpsc::channel();
             let (point, heard) = (point.clone(), heard.clone());

@@ -49,6 +49,7 @@ pub(super) fn run<F: Hosted>(
 pub(super) struct HostLoop<'a, F: Hosted> {
     id: u32,
     point: &'a Point,
+    cycle_ns: u64,
     clock: HostClock,
     greetings: Greetings,
     trial: Option<HostTrial<'a, F>>,
@@ -86,8 +87,9 @@ impl<'a, F: Hosted> HostLoop<'a, F> {
         Self {
             id,
             point,
-            clock: HostClock::new(point.workers()),
-            greetings: Greetings::new(id, point.workers() as u32),
+            cycle_ns: F::cycle(point).as_nanos() as u64,
+            clock: HostClock::new(point.cluster.workers),
+            greetings: Greetings::new(id, point.cluster.workers as u32),
             trial: None,
             group: 0,
             arrived: Vec::new(),
@@ -152,7 +154,7 @@ impl<'a, F: Hosted> HostLoop<'a, F> {
     fn count_stall(&mut self, own_now: Nanos, due: Nanos) {
         let late_ns = self.clock.corrected(own_now).saturating_since(due);
         if let Some(trial) = &mut self.trial {
-            trial.stalls += u64::from(u128::from(late_ns) > F::cycle(self.point).as_nanos() / 2);
+            trial.stalls += u64::from(late_ns > self.cycle_ns / 2);
         }
     }
 

@@ -62,7 +62,7 @@ pub(crate) fn conduct<F: Hosted>(
     let point = &as_cluster::<F>(point);
     let tcp_congestion = tcp_congestion(point)?;
     let mut conductor = TrialConductor::<F>::start(point, interrupted)?;
-    let (root, cores, clock) = (Root::default(), cpus::choose(point.workers()), conductor.clock);
+    let (root, cores, clock) = (Root::default(), cpus::choose(point.cluster.workers), conductor.clock);
     let (cores_before, cpu_before, from) = (CoreTimes::read(&root, &cores), process_cpu_ns(), clock.now());
     let observe_until = |conductor: &TrialConductor<'_, F>, until: Nanos| {
         conductor.crew.machines().iter().for_each(|machines| machines.begin(Window { from, until }, clock));
@@ -100,7 +100,7 @@ pub(crate) fn feed<F: Hosted>(point: &Point, frames: &[quorumbench_protocols::Fr
     }
 }
 
-/// Converts the point to the form that the cluster's code expects: one replica per host, and no clients.
+/// Converts the point to the form that the cluster's code expects: one node for each worker, and no clients.
 fn as_cluster<F: Hosted>(point: &Point) -> Point {
     let mut point = remote::of(point).map_or_else(|| point.on_cores(1, core_ids().len()), |all| all.as_cluster(point));
     point.batch.bytes = F::max_body(&point);
@@ -130,7 +130,7 @@ fn real<T>(point: &Point, records: &[Record<T>], lateness: &Histogram<u64>) -> R
     let passed = records.iter().map(|record| record.passed).fold(Passed::default(), Passed::plus);
     let handed_over = sum(&|record| record.handed_over);
     Real {
-        hosts: point.workers(),
+        hosts: point.cluster.workers,
         last_ns: if sum(&|record| record.last_ns) > 0 { over(&|record| record.last_ns as f64) } else { Spread::NONE },
         wire_bytes_per_node: over(&|record| record.counters.sent_bytes as f64 / nodes),
         travelled: travelled as f64 / (travelled + handed_over).max(1) as f64,

@@ -78,7 +78,7 @@ impl HostProcesses {
             (ports, [addresses.clone(), addresses])
         };
         let endpoints = EndpointConfig::all(point, endpoint::fresh_run(), &dial).map_err(failed)?;
-        let cores = cpus::choose(point.workers());
+        let cores = cpus::choose(point.cluster.workers);
         let mut all = Self { children: Vec::new(), _ports: ports, machines };
         for (id, (endpoint, address)) in endpoints.into_iter().zip(listen).enumerate() {
             let mut assignment = HostAssignment {

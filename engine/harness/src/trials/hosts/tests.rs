@@ -123,7 +123,7 @@ impl<'a, F: Hosted> Driver<'a, F> {
             transport: TestTransport::default(),
         };
         let clock = TestClock { stall: conditions.process_stall, ..TestClock::default() };
-        let threads = (0..point.workers() as u32).map(thread).collect();
+        let threads = (0..point.cluster.workers as u32).map(thread).collect();
         let mut driver = Self { point, conditions, clock, threads, ahead_ns: 0, ended_at: Nanos::ZERO };
         if conditions.skew_ns > 0 {
             driver.greet();

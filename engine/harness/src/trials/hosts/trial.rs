@@ -23,7 +23,7 @@ pub(super) struct ConductedTrial<F: Hosted> {
 
 impl<F: Hosted> ConductedTrial<F> {
     pub(super) fn new(point: &Point) -> Self {
-        let statuses = (0..point.workers()).map(|_| VecDeque::new()).collect();
+        let statuses = (0..point.cluster.workers).map(|_| VecDeque::new()).collect();
         Self { family: Some(F::new(point)), statuses, records: Vec::new() }
     }
 

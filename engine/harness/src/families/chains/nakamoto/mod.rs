@@ -109,7 +109,7 @@ fn conflict(point: &Point) -> Option<Conflict> {
             message: format!(
                 "{BYZANTINE} \"{byzantine}\" with half of the mining power or more, with which it always wins"
             ),
-            help: format!("{WEIGHT} must be below the number of the other {REPLICAS}, {}", point.servers() - 1),
+            help: format!("{WEIGHT} must be below the number of the other {REPLICAS}, {}", point.cluster.replicas - 1),
         });
     }
     if usual_wait(point) > MAX_USUAL_WAIT {

@@ -26,7 +26,7 @@ impl ForksTheory {
         if !point.is_virtual() || !point.faults().is_empty() || point.has_unsteady_links() {
             return Self::default();
         }
-        let (replicas, first) = (point.servers(), first_share(point));
+        let (replicas, first) = (point.cluster.replicas, first_share(point));
         let power = |miner: usize| if miner == 0 { first } else { (1.0 - first) / (replicas - 1) as f64 };
         let delay = |from: usize, to: usize| point.way(from, to).delay + point.way(from, to).jitter;
         let pairs =

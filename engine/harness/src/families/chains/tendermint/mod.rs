@@ -48,8 +48,8 @@ pub(in crate::families) static FAMILY: Family = Family {
 
 static INFO: ProtocolInfo = ProtocolInfo {
     role: Role::Chain { has_log: true },
-    is_quorum: Some(|point, replicas| is_quorum(point.servers(), point.get(&WEIGHT), replicas)),
-    bears_twins: |point| 2 * point.get::<usize>(&WEIGHT) < point.servers() - 1,
+    is_quorum: Some(|point, replicas| is_quorum(point.cluster.replicas, point.get(&WEIGHT), replicas)),
+    bears_twins: |point| 2 * point.get::<usize>(&WEIGHT) < point.cluster.replicas - 1,
     ..ProtocolInfo::of::<Tendermint<Keys>>(
         TENDERMINT,
         "proof of stake: Tendermint, which tolerates Byzantine replicas with less than a third of the stake",
@@ -111,7 +111,7 @@ fn findings(point: &Point, measured: &Measured, _: bool) -> Result<Option<Findin
     let honest = || all.iter().skip(usize::from(!is_honest));
     let most = honest().max_by_key(|counts| counts.heights).copied().unwrap_or_default();
     let for_each = |sum: u64| (most.heights > 0).then(|| sum as f64 / most.heights as f64);
-    let replicas = point.servers() as f64;
+    let replicas = point.cluster.replicas as f64;
     let heights = Heights {
         per_s: (most.heights > 0).then(|| most.heights as f64 * 1e9 / measured.window_ns as f64),
         rounds: for_each(most.rounds),

@@ -10,14 +10,14 @@ use crate::families::gossip::keys::{
 };
 use crate::spec::checks::conflict::{Conflict, excluded};
 use crate::spec::keys::{ARRIVAL, BANDWIDTH, NIC, NODES, RATE, STREAM, TRANSPORT};
-use crate::spec::{Key, Point, Style, TransportName, Value, size_text};
+use crate::spec::{Key, Point, TransportName, Value, size_text};
 
 pub(super) fn conflict(point: &Point) -> Option<Conflict> {
     let broadcast = Broadcast::of(point)?;
-    let gossip = &point.gossip;
+    let gossip = &broadcast.gossip;
     let by = match () {
         () if broadcast.rate.is_some() => &STREAM,
-        () if broadcast.eager.is_some() => &STYLE,
+        () if broadcast.is_eager() => &STYLE,
         () => &MAX_MESSAGE,
     };
     let setting = |key: &Key| format!("{key} {}", point.coordinate(key).map(Value::to_toml).unwrap_or_default());
@@ -30,7 +30,7 @@ pub(super) fn conflict(point: &Point) -> Option<Conflict> {
         () if point.cluster.transport == TransportName::Population => {
             refuse([by, &TRANSPORT], "its nodes exchange no messages", "use \"sim\", or a real transport".into())
         }
-        () if gossip.style != Style::Rumor => {
+        () if !gossip.style.is_rumor() => {
             let help = format!("set {STYLE} to \"eager-push\" or \"mesh\"; or to \"rumor\", {blind}");
             refuse([by, &STYLE], "it needs blind push", help)
         }
@@ -52,7 +52,7 @@ pub(super) fn conflict(point: &Point) -> Option<Conflict> {
             refuse([&ARRIVAL, &STREAM], "no origin waits for a response", "use \"poisson\" or \"constant\"".into())
         }
         () if point.has_auto_rate() && point.is_virtual() && broadcast.capacity().is_none() => {
-            let own = if broadcast.eager.is_some() { &VALIDATION } else { &MAX_MESSAGE };
+            let own = if broadcast.is_eager() { &VALIDATION } else { &MAX_MESSAGE };
             refuse([&RATE, &TRANSPORT], "nothing limits the throughput", format!("set {NIC}, {BANDWIDTH} or {own}"))
         }
         () if broadcast.rate.is_some() && gossip.rumors > 1 => {

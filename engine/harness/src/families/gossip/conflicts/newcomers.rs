@@ -1,12 +1,13 @@
 //! Newcomers, and anti-entropy beside rumors: settings that they exclude.
 
 use crate::families::gossip::keys::{ANTI_ENTROPY_EVERY, CONNECTION_LIMIT, CRASH, NEWCOMERS, VIEW};
+use crate::families::gossip::settings::Gossip;
 use crate::spec::checks::conflict::Conflict;
 use crate::spec::keys::{NODES, TRANSPORT};
 use crate::spec::{Key, Point, TransportName};
 
 pub(super) fn conflict(point: &Point) -> Option<Conflict> {
-    let gossip = &point.gossip;
+    let gossip = Gossip::of(point);
     let population = Exclusion {
         holds: point.cluster.transport == TransportName::Population,
         key: &TRANSPORT,

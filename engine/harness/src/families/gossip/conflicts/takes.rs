@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use quorumbench_protocols::gossip::{Acts, Interest};
 
+use super::links::stretch;
 use crate::families::gossip::broadcast::{Broadcast, nic_rules};
 use crate::families::gossip::keys::TRIALS;
 use crate::families::gossip::settings::{Gossip, PartnerChoice, Style};
@@ -25,18 +26,18 @@ impl Gossip {
             // A contact is a few messages between state machines, and each new partner is compared with those chosen before.
             TransportName::Sim => {
                 let crowded = 1.0 + (self.fanout as f64 / 32.0).powi(2);
-                let cycles = self.cycles(cluster.nodes) * point.stretch();
+                let cycles = self.cycles(cluster.nodes) * stretch(point);
                 if self.only_pushes() && self.interest == Interest::Blind {
                     // Slow links add no messages here, but each cycle ends with a look at every node.
                     self.contacts_ns(cluster.nodes, 50.0 * crowded) + cycles * cluster.nodes as f64
                 } else {
-                    self.contacts_ns(cluster.nodes, 50.0 * crowded) * point.stretch()
+                    self.contacts_ns(cluster.nodes, 50.0 * crowded) * stretch(point)
                 }
             }
             // A trial waits for its cycles, after a short start-up; a tree has only one broadcast.
             _ => {
                 let cycles = Self { broadcasts: 1, ..self.clone() }.cycles(cluster.nodes);
-                let cycles = cycles * point.stretch();
+                let cycles = cycles * stretch(point);
                 return (self.interval.mul_f64(2.0 + cycles) + Duration::from_millis(30)) * self.trials as u32;
             }
         };
@@ -69,7 +70,7 @@ impl Gossip {
             Style::DirectMail => 1.0,
             Style::Plumtree => reach * self.broadcasts as f64,
             Style::AntiEntropy | Style::MedianCounter => reach,
-            Style::Rumor => reach + self.turns_of_interest(),
+            Style::Rumor | Style::EagerPush | Style::Mesh => reach + self.turns_of_interest(),
         };
         // A backup may have to do most of the work, at its own pace.
         let backup = self.anti_entropy_every as f64 * reach / 4.0;
@@ -78,7 +79,7 @@ impl Gossip {
     }
 
     fn only_pushes(&self) -> bool {
-        self.style == Style::Rumor && !self.exchange.pulls() && !self.has_digests() && self.newcomers == 0
+        self.style.is_rumor() && !self.exchange.pulls() && !self.has_digests() && self.newcomers == 0
     }
 
     /// Turns in which a node spreads a rumor. With feedback, it learns nothing from lost messages, and nothing yet from
@@ -129,10 +130,10 @@ impl Gossip {
 
 impl Broadcast<'_> {
     fn takes(&self) -> Duration {
-        let (gossip, nodes) = (&self.point.gossip, self.point.cluster.nodes as f64);
+        let (gossip, nodes) = (&self.gossip, self.point.cluster.nodes as f64);
         let views_s = if gossip.is_partial() { 30e-6 * nodes } else { 0.0 };
         let pieces = self.point.nic().map_or(1, |_| nic_rules(self.point).pieces(self.entry_bytes() as u64));
-        let copy_s = if self.eager.is_some() { 1e-6 } else { 0.4e-6 } + 0.2e-6 * (pieces - 1) as f64;
+        let copy_s = if self.is_eager() { 1e-6 } else { 0.4e-6 } + 0.2e-6 * (pieces - 1) as f64;
         let update_s = nodes * self.copies() * copy_s * if self.idontwant { 2.0 } else { 1.0 };
         let seconds = match (self.rate, self.point.is_virtual()) {
             (Some(_), true) => views_s + self.updates() * update_s,
@@ -155,9 +156,9 @@ impl Broadcast<'_> {
 }
 
 pub(super) fn conflict(point: &Point) -> Option<Conflict> {
-    let takes = point.gossip.takes(point);
+    let takes = Gossip::of(point).takes(point);
     let Some(stream) = Broadcast::of(point).filter(|broadcast| broadcast.rate.is_some()) else {
-        return too_long(point, takes, &TRIALS, point.gossip.trials);
+        return too_long(point, takes, &TRIALS, Gossip::of(point).trials);
     };
     let (updates, nodes) = (stream.updates(), point.cluster.nodes);
     let minutes = takes.as_secs_f64() / 60.0 * if point.has_auto_rate() { POINTS_PER_CURVE } else { 1.0 };
@@ -184,6 +185,7 @@ const MAX_SEEN_BITS: f64 = 1.6e10;
 
 #[cfg(test)]
 mod tests {
+    use super::Gossip;
     use crate::spec::Spec;
 
     /// Compares estimates with the seconds that one core took for a trial. They should have the same order of magnitude, and
@@ -205,7 +207,7 @@ mod tests {
                 gossip = {{ {gossip}, trials = 1 }}"
             );
             let point = &Spec::parse(&text, "x.toml", &[]).expect("a valid config").points()[0];
-            let takes = point.gossip.takes(point).as_secs_f64();
+            let takes = Gossip::of(point).takes(point).as_secs_f64();
             assert!((0.7..20.0).contains(&(takes / measured)), "{gossip}: {takes} s, and {measured} s were measured");
         }
     }

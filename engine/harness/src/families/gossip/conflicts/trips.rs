@@ -24,9 +24,9 @@ impl Gossip {
     pub(super) fn messages(&self) -> f64 {
         let asked = f64::from(u8::from(self.exchange.pulls()));
         let told = f64::from(u8::from(self.exchange != Exchange::Pull));
-        match (self.style, self.interest) {
-            (Style::Rumor, Interest::Feedback) => 1.0 + 2.0 * asked + told,
-            (Style::Rumor, Interest::Blind) => 1.0 + asked,
+        match (self.style.is_rumor(), self.interest) {
+            (true, Interest::Feedback) => 1.0 + 2.0 * asked + told,
+            (true, Interest::Blind) => 1.0 + asked,
             _ => 1.5,
         }
     }
@@ -35,7 +35,7 @@ impl Gossip {
 /// Finds settings that exclude delayed messages. A message in flight carries a single update, its contact waits for no
 /// earlier one, and it is judged on arrival.
 pub(super) fn conflict(point: &Point) -> Option<Conflict> {
-    let (gossip, nodes) = (&point.gossip, point.cluster.nodes);
+    let (gossip, nodes) = (&Gossip::of(point), point.cluster.nodes);
     if gossip.latency.is_zero() {
         return None;
     }

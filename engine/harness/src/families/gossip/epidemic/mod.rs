@@ -10,12 +10,13 @@ mod virtual_time;
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 
-use quorumbench_protocols::gossip::{self, Backup, GossipConfig, Mongering};
+use quorumbench_protocols::gossip::{self, Backup, GossipConfig, Judging, Mongering};
 use quorumbench_protocols::{Nanos, NodeId, Prng};
 
 use super::results::Epidemic;
 use crate::families::gossip::population::{Summary, TrialProgress, TrialTimes, epidemic_of, places, stages};
-use crate::spec::{Gossip, Judging, PartnerChoice, Rounds, Style};
+use crate::families::gossip::settings::{Gossip, PartnerChoice, Style};
+use crate::spec::Rounds;
 
 use trips::Trips;
 pub(crate) use updates::{Updates, together};
@@ -102,7 +103,7 @@ fn config(nodes: usize, rules: &Gossip) -> GossipConfig {
         style: match rules.style {
             Style::DirectMail => gossip::Style::DirectMail,
             Style::AntiEntropy => gossip::Style::AntiEntropy,
-            Style::Rumor => gossip::Style::Rumor(mongering(rules)),
+            Style::Rumor | Style::EagerPush | Style::Mesh => gossip::Style::Rumor(mongering(rules)),
             Style::MedianCounter => gossip::Style::MedianCounter(stages(nodes)),
             Style::Plumtree => gossip::Style::Plumtree { graft_timeout: rules.graft_timeout as u64 },
         },

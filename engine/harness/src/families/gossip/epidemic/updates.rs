@@ -6,7 +6,8 @@ use quorumbench_protocols::{Head, NodeId, Prng, Slot};
 use rustc_hash::FxHashMap;
 
 use crate::families::gossip::population::{EpidemicTrial, Members, PARTS, Timings, add_each};
-use crate::spec::{Gossip, Rounds};
+use crate::families::gossip::settings::Gossip;
+use crate::spec::Rounds;
 
 /// All updates that spread at the same time.
 #[derive(Debug)]

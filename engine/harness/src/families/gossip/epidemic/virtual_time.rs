@@ -8,7 +8,7 @@ use quorumbench_protocols::{Frame, Head, Input, Nanos, NodeId, Outbox, Payload, 
 
 use super::{Rules, Trips, Updates};
 use crate::families::gossip::population::{EpidemicTrial, Members, Timings};
-use crate::spec::{Gossip, Style};
+use crate::families::gossip::settings::{Gossip, Style};
 
 /// Nodes that run one epidemic after the other in virtual time.
 ///

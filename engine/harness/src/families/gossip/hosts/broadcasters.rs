@@ -83,9 +83,9 @@ struct Source {
 }
 
 impl<'a> Broadcasters<'a> {
-    pub(super) fn new(id: u32, broadcast: Broadcast<'a>, plan: &Plan) -> Self {
+    pub(super) fn new(id: u32, broadcast: &Broadcast<'a>, plan: &Plan) -> Self {
         let point = broadcast.point;
-        let (gossip, nodes, hosts) = (&point.gossip, point.cluster.nodes as u32, point.workers() as u32);
+        let (gossip, nodes, hosts) = (&broadcast.gossip, point.cluster.nodes as u32, point.cluster.workers as u32);
         let interval_ns = gossip.interval.as_nanos() as u64;
         // All hosts draw the same overlay and the same origins.
         let mut shared = plan.prng();
@@ -101,7 +101,7 @@ impl<'a> Broadcasters<'a> {
         let mut host = Self {
             id,
             hosts,
-            broadcast,
+            broadcast: broadcast.clone(),
             rules: BroadcastRules {
                 nodes,
                 group: plan.group(),
@@ -129,7 +129,7 @@ impl<'a> Broadcasters<'a> {
             transmits: Vec::new(),
             out: Outbox::default(),
             received: Vec::new(),
-            meter: Meter::new(&broadcast, plan.first_cycle),
+            meter: Meter::new(broadcast, plan.first_cycle),
             checkpoint_at: plan.first_cycle + interval_ns,
             deadline: Nanos::NEVER,
             woke_at: Nanos::ZERO,
@@ -173,7 +173,7 @@ impl<'a> Broadcasters<'a> {
             return inbox.clear();
         }
         // An update that waits must not hold a receive buffer, of which the transport has only a few.
-        let waits = self.broadcast.eager.is_none() || self.links.is_some() || !self.broadcast.validation.is_zero();
+        let waits = !self.broadcast.is_eager() || self.links.is_some() || !self.broadcast.validation.is_zero();
         for mut frame in inbox.drain(..) {
             if waits {
                 frame.body = Bytes::from(frame.body.pieces().concat()).into();
@@ -314,7 +314,7 @@ impl<'a> Broadcasters<'a> {
             return;
         }
         self.meter.received(now, &frame.head, &self.received);
-        let loss = self.broadcast.point.gossip.loss;
+        let loss = self.broadcast.gossip.loss;
         let mut received = std::mem::take(&mut self.received);
         for update in received.drain(..) {
             if loss == 0.0 || self.prng.unit() >= loss {
@@ -357,7 +357,7 @@ impl<'a> Broadcasters<'a> {
         if !update.is_at_origin() {
             self.record.last_ns = now.saturating_since(self.start);
         }
-        if self.broadcast.eager.is_some() {
+        if self.broadcast.is_eager() {
             self.waiting -= 1;
             self.members[index].node.forward(&self.rules, &update, &mut self.out);
             self.send(now);
@@ -482,7 +482,7 @@ impl<'a> Broadcasters<'a> {
     }
 
     fn is_synchronous(&self) -> bool {
-        self.broadcast.point.gossip.rounds == Rounds::Synchronous
+        self.broadcast.gossip.rounds == Rounds::Synchronous
     }
 }
 

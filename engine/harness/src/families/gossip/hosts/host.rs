@@ -11,8 +11,10 @@ use quorumbench_protocols::{Frame, Head, Input, Nanos, NodeId, Outbox, Payload, 
 use super::meter::Observed;
 use super::progress::{HostProgress, Progress};
 use crate::families::gossip::broadcast::nic_rules;
+use crate::families::gossip::conflicts::links::stretch;
 use crate::families::gossip::epidemic::{Rules, Updates, refusal};
 use crate::families::gossip::population::Members;
+use crate::families::gossip::settings::Gossip;
 use crate::spec::Point;
 use crate::trials::hosts::{Checkpoint, Handler, HostOutput, LOOK_NS, Plan, Record};
 use crate::trials::links::Links;
@@ -21,6 +23,7 @@ use crate::trials::links::Links;
 pub(crate) struct Host<'a> {
     id: u32,
     point: &'a Point,
+    gossip: Gossip,
     first_cycle: Nanos,
     /// The current cycle, counted from 1; 0 before the first.
     cycle: u64,
@@ -51,27 +54,28 @@ pub(crate) struct Host<'a> {
 impl<'a> Host<'a> {
     /// Creates the nodes, and submits the updates whose origins are among them.
     pub(super) fn new(id: u32, point: &'a Point, plan: &Plan, clock: &impl Fn() -> Nanos) -> Self {
-        let (nodes, hosts) = (point.cluster.nodes, point.workers() as u32);
-        let rules = Rules::new(nodes, &point.gossip);
+        let (nodes, hosts) = (point.cluster.nodes, point.cluster.workers as u32);
+        let gossip = Gossip::of(point);
+        let rules = Rules::new(nodes, &gossip);
         let mut prng = plan.prng();
         // Every host draws the configurations of all nodes, to keep the shared random stream in step, but creates only its
         // own nodes.
-        let configs = rules.members(plan.first_cycle, point.gossip.interval.as_nanos() as u64, &mut prng);
+        let configs = rules.members(plan.first_cycle, gossip.interval.as_nanos() as u64, &mut prng);
         let own = configs.filter(|(config, _)| config.id.0 % hosts == id);
         let members = own.map(|(config, seed)| rules.node(GossipConfig { group: plan.group(), ..config }, seed));
         let members = members.collect();
-        let mut overlay = Members::new(nodes, &point.gossip);
+        let mut overlay = Members::new(nodes, &gossip);
         let _ = overlay.begin(&mut prng, &|| true);
         let mut host = Self {
             id,
             point,
             first_cycle: plan.first_cycle,
             cycle: 0,
-            last_cycle: (overlay.last_cycle() as f64 * point.stretch()) as u64,
+            last_cycle: (overlay.last_cycle() as f64 * stretch(point)) as u64,
             overlay,
             members,
             turns: Queue::new(),
-            updates: Updates::new(nodes, &point.gossip, &mut prng),
+            updates: Updates::new(nodes, &gossip, &mut prng),
             churn: prng.fork(CHURN),
             links: Links::of(point, prng.fork(LINKS).fork(id.into()).next_u64())
                 .map(|links| links.sharing(|head| Message::update(head).is_some()).weighing(|head| tells(head).into()))
@@ -81,12 +85,13 @@ impl<'a> Host<'a> {
             transmits: Vec::new(),
             out: Outbox::default(),
             woke_at: clock(),
-            progress: HostProgress { known: vec![0; point.gossip.rumors], ..HostProgress::default() },
+            progress: HostProgress { known: vec![0; gossip.rumors], ..HostProgress::default() },
             record: Record::default(),
+            gossip,
         };
         host.introduce();
         (0..host.members.len() as u32).for_each(|index| host.plan(index));
-        let update = Payload::from(Bytes::from(vec![0; point.gossip.payload]));
+        let update = Payload::from(Bytes::from(vec![0; host.gossip.payload]));
         for origin in host.updates.origins.clone().into_iter().filter(|origin| origin.0 % hosts == id) {
             host.step(clock(), origin, Input::Submit(&update));
         }
@@ -95,7 +100,7 @@ impl<'a> Host<'a> {
 
     /// Tells every node its view.
     fn introduce(&mut self) {
-        let ids = (self.id..).step_by(self.point.workers());
+        let ids = (self.id..).step_by(self.point.cluster.workers);
         for (id, node) in ids.zip(&mut self.members) {
             self.overlay.view(id).into_iter().for_each(|view| node.set_peers(view));
         }
@@ -231,7 +236,7 @@ impl<'a> Host<'a> {
         if !self.overlay.is_up(Message::recipient(&frame.head).0) {
             return self.here.extend(refusal(&frame));
         }
-        if !self.updates.send(&frame.head, self.point.gossip.loss, &mut self.prng) {
+        if !self.updates.send(&frame.head, self.gossip.loss, &mut self.prng) {
             return;
         }
         match &mut self.links {
@@ -282,11 +287,11 @@ impl<'a> Host<'a> {
     }
 
     fn hosts(&self) -> u32 {
-        self.point.workers() as u32
+        self.point.cluster.workers as u32
     }
 
     fn interval(&self) -> u64 {
-        self.point.gossip.interval.as_nanos() as u64
+        self.gossip.interval.as_nanos() as u64
     }
 }
 

@@ -105,14 +105,14 @@ impl Observed {
 
 impl Meter {
     pub(super) fn new(broadcast: &Broadcast<'_>, start: Nanos) -> Self {
-        let point = broadcast.point;
+        let Broadcast { point, gossip, .. } = broadcast;
         if broadcast.rate.is_none() {
-            let parts = if point.gossip.rounds == Rounds::Asynchronous { PARTS as u64 } else { 1 };
+            let parts = if gossip.rounds == Rounds::Asynchronous { PARTS as u64 } else { 1 };
             return Self::Trial(TrialMeter {
                 start,
-                part_ns: broadcast.eager.is_none().then(|| (point.gossip.interval.as_nanos() as u64).div_ceil(parts)),
-                updates: vec![EpidemicTrial { parts, ..EpidemicTrial::default() }; point.gossip.rumors],
-                timings: Timings::new(point.gossip.rumors),
+                part_ns: (!broadcast.is_eager()).then(|| (gossip.interval.as_nanos() as u64).div_ceil(parts)),
+                updates: vec![EpidemicTrial { parts, ..EpidemicTrial::default() }; gossip.rumors],
+                timings: Timings::new(gossip.rumors),
             });
         }
         let phases = broadcast.phases();

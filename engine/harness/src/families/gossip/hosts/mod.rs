@@ -14,8 +14,9 @@ use quorumbench_protocols::{Nanos, Prng};
 
 use super::results::{Epidemic, Theory};
 use crate::cluster::DriveError;
-use crate::families::gossip::broadcast::Broadcast;
+use crate::families::gossip::conflicts::links::uses_links;
 use crate::families::gossip::population::{Summary, Tally, TrialProgress, TrialTimes, epidemic_of};
+use crate::families::gossip::settings::Gossip;
 use crate::results::Real;
 use crate::spec::Point;
 use crate::text::thousands;
@@ -49,10 +50,11 @@ pub(super) fn measure_with_costs(
     interrupted: &AtomicBool,
     progress: &mut dyn FnMut(TrialProgress),
 ) -> Result<(Summary, Costs), DriveError> {
-    let mut tally = Tally::new(point.cluster.nodes, &point.gossip);
-    let costs = conduct::<Progress>(point, seed, point.gossip.trials, interrupted, &mut |index, record| {
+    let gossip = Gossip::of(point);
+    let mut tally = Tally::new(point.cluster.nodes, &gossip);
+    let costs = conduct::<Progress>(point, seed, gossip.trials, interrupted, &mut |index, record| {
         if let Some(record) = record {
-            tally.add(index, &record.observed.trial, times(point, &record.observed));
+            tally.add(index, &record.observed.trial, times(point, &gossip, &record.observed));
         } else {
             progress(TrialProgress { finished: index, split: tally.split() });
         }
@@ -76,14 +78,15 @@ pub(super) fn in_virtual_time(
     interrupted: &AtomicBool,
     progress: &mut dyn FnMut(TrialProgress),
 ) -> Result<Summary, DriveError> {
+    let gossip = Gossip::of(point);
     let simulation = Simulation::new(point);
     let run = |mut prng: Prng, go_on: &dyn Fn() -> bool| {
         let observed = simulation.run(prng.next_u64(), go_on)?;
-        Some((times(point, &observed), observed.trial))
+        Some((times(point, &gossip, &observed), observed.trial))
     };
-    let summary = epidemic_of(point.cluster.nodes, &point.gossip, seed, threads, interrupted, progress, &|| run);
+    let summary = epidemic_of(point.cluster.nodes, &gossip, seed, threads, interrupted, progress, &|| run);
     let mut summary = with_fitting_theory(point, summary.ok_or_else(|| simulation.error())?);
-    if Broadcast::of(point).is_some_and(|broadcast| broadcast.eager.is_some()) {
+    if gossip.style.is_eager() {
         // Hops have no fixed length.
         summary.epidemic.last_ns = summary.timed.last_ns.map_or(f64::NAN, |last| last.mean);
     }
@@ -121,7 +124,7 @@ struct Simulation {
 impl Simulation {
     fn new(point: &Point) -> Self {
         let mut point = point.clone();
-        point.cluster.replicas = 1;
+        point.cluster.workers = 1;
         Self { point, has_overflowed: AtomicBool::new(false) }
     }
 
@@ -171,13 +174,13 @@ fn overflow(cause: &str) -> DriveError {
     DriveError::at("a limit of quorumbench was reached")(io::Error::other(format!("{cause}; {remedy}")))
 }
 
-fn times(point: &Point, observed: &Observed) -> TrialTimes {
-    TrialTimes::recorded(point.cluster.nodes, &point.gossip, &observed.trial, &observed.timings)
+fn times(point: &Point, gossip: &Gossip, observed: &Observed) -> TrialTimes {
+    TrialTimes::recorded(point.cluster.nodes, gossip, &observed.trial, &observed.timings)
 }
 
 /// Removes the predictions over links with latency, which no published theory covers.
 fn with_fitting_theory(point: &Point, mut summary: Summary) -> Summary {
-    if point.gossips_over_links() {
+    if uses_links(point) {
         summary.epidemic.theory = Theory::default();
     }
     summary

@@ -9,7 +9,8 @@ use super::broadcasters::Broadcasters;
 use super::host::Host;
 use super::meter::Observed;
 use crate::families::gossip::broadcast::Broadcast;
-use crate::spec::{Gossip, Point, TransportName};
+use crate::families::gossip::settings::Gossip;
+use crate::spec::{Point, TransportName};
 use crate::trials::hosts::{Handler, HostOutput, Hosted, Plan};
 
 /// The conductor's view of a trial.
@@ -76,9 +77,10 @@ impl Hosted for Progress {
 
     fn new(point: &Point) -> Self {
         let patience = if point.cluster.transport == TransportName::Quic { DATAGRAM_PATIENCE } else { STREAM_PATIENCE };
+        let gossip = Gossip::of(point);
         Self {
-            gossip: point.gossip.clone(),
-            patience_ns: patience.max(point.gossip.interval).as_nanos() as u64,
+            patience_ns: patience.max(gossip.interval).as_nanos() as u64,
+            gossip,
             under_way: 0,
             ran_before_ns: Vec::new(),
         }
@@ -86,13 +88,13 @@ impl Hosted for Progress {
 
     fn host<'a>(id: u32, point: &'a Point, plan: &Plan, clock: &impl Fn() -> Nanos) -> Nodes<'a> {
         match Broadcast::of(point) {
-            Some(broadcast) => Nodes::Broadcast(Box::new(Broadcasters::new(id, broadcast, plan))),
+            Some(broadcast) => Nodes::Broadcast(Box::new(Broadcasters::new(id, &broadcast, plan))),
             None => Nodes::Epidemic(Box::new(Host::new(id, point, plan, clock))),
         }
     }
 
     fn cycle(point: &Point) -> Duration {
-        point.gossip.interval
+        Gossip::of(point).interval
     }
 
     fn together(one: &Observed, other: &Observed) -> Observed {
@@ -100,20 +102,22 @@ impl Hosted for Progress {
     }
 
     fn max_body(point: &Point) -> usize {
+        let gossip = Gossip::of(point);
         match Broadcast::of(point) {
             Some(broadcast) => broadcast.updates_per_message() * broadcast.entry_bytes(),
             // A digest takes eight bytes per rumor.
-            None => point.gossip.payload.max(8 * point.gossip.rumors),
+            None => gossip.payload.max(8 * gossip.rumors),
         }
     }
 
     fn queued_frames(point: &Point) -> usize {
-        let updates = if point.is_stream() { STREAM_UPDATES } else { point.gossip.rumors };
-        point.cluster.nodes * point.gossip.fanout * updates / point.workers()
+        let gossip = Gossip::of(point);
+        let updates = if point.is_stream() { STREAM_UPDATES } else { gossip.rumors };
+        point.cluster.nodes * gossip.fanout * updates / point.cluster.workers
     }
 
     fn extra_node_ns(point: &Point) -> u64 {
-        if point.gossip.is_partial() { VIEW_NS } else { 0 }
+        if Gossip::of(point).is_partial() { VIEW_NS } else { 0 }
     }
 
     /// Returns whether every node knows all updates, or, in styles where nodes stop, no update will be sent any more.

@@ -10,6 +10,7 @@ use crate::families::gossip::epidemic::epidemic;
 use crate::families::gossip::keys::INTERVAL;
 use crate::families::gossip::population::Tally;
 use crate::families::gossip::results::Epidemic;
+use crate::families::gossip::settings::Gossip;
 use crate::results::PointWarning;
 use crate::spec::Point;
 use crate::trials::hosts::tests::{Conditions, MS, STALL_NS, Trials, first_cycle, parse};
@@ -25,9 +26,10 @@ fn point(cluster: &str, network: &str, gossip: &str) -> Point {
 
 impl Trials<Progress> {
     fn epidemic(&self) -> Epidemic {
-        let mut tally = Tally::new(self.point.cluster.nodes, &self.point.gossip);
+        let gossip = Gossip::of(&self.point);
+        let mut tally = Tally::new(self.point.cluster.nodes, &gossip);
         self.records.iter().enumerate().for_each(|(index, record)| {
-            tally.add(index, &record.observed.trial, super::times(&self.point, &record.observed));
+            tally.add(index, &record.observed.trial, super::times(&self.point, &gossip, &record.observed));
         });
         tally.epidemic()
     }
@@ -86,7 +88,8 @@ fn agree_under_churn(nodes: usize, trials: usize) {
         // On hosts, a tree only has its first broadcast.
         let gossip = gossip.replace("'plumtree'", "'plumtree', broadcasts = 1");
         let simulated = point(&format!("transport = 'sim', nodes = {nodes}"), "", &gossip);
-        let expected = epidemic(nodes, &simulated.gossip, 2, 1, &AtomicBool::new(false), &mut |_| ()).expect("it ends");
+        let expected =
+            epidemic(nodes, &Gossip::of(&simulated), 2, 1, &AtomicBool::new(false), &mut |_| ()).expect("it ends");
         assert_agree(rules, &seen.epidemic(), &expected);
     }
 }

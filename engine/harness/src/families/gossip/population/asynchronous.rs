@@ -6,13 +6,12 @@
 //!
 //! A contact is over at once, unless messages have a [latency](super::trips).
 
-use quorumbench_protocols::gossip::other;
+use quorumbench_protocols::gossip::{Exchange, other};
 
 use super::spread::Spread;
 use super::trial::EpidemicTrial;
 use super::trips::Trips;
 use super::wheel::{TICKS, Wheel};
-use crate::spec::Exchange;
 
 /// Most ticks by which a turn is early or late.
 const JITTER: usize = 16;

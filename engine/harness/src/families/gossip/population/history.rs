@@ -1,6 +1,6 @@
 //! Senders and recipients of an update, remembered for rules that choose partners by them.
 
-use crate::spec::PartnerChoice;
+use crate::families::gossip::settings::PartnerChoice;
 
 /// Memory of all nodes.
 #[derive(Clone, Debug)]

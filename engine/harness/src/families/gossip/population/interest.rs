@@ -1,9 +1,10 @@
 //! Nodes that spread a rumor, and the rules by which they lose interest (Demers et al. 1987, section 1.4).
 
 use quorumbench_protocols::Prng;
+use quorumbench_protocols::gossip::{Acts, Interest, Stop, Toss};
 
 use super::bits::{Bits, for_each_of};
-use crate::spec::{Acts, Gossip, Interest, Stop, Toss};
+use crate::families::gossip::settings::Gossip;
 
 /// Infective nodes, and the results of their contacts.
 ///

@@ -10,7 +10,7 @@ use super::bits::Bits;
 use super::members::Members;
 use super::spread::ORIGIN;
 use super::trial::EpidemicTrial;
-use crate::spec::Gossip;
+use crate::families::gossip::settings::Gossip;
 
 /// Runs one trial. Returns `None` if `go_on`, called in every cycle, returns false.
 pub(super) fn trial(nodes: usize, gossip: &Gossip, prng: &mut Prng, go_on: &dyn Fn() -> bool) -> Option<EpidemicTrial> {

@@ -8,7 +8,7 @@ use super::history::History;
 use super::partners::Partners;
 use super::spread::ORIGIN;
 use super::trial::EpidemicTrial;
-use crate::spec::Gossip;
+use crate::families::gossip::settings::Gossip;
 
 /// Nodes among which one update spreads.
 #[derive(Clone, Debug)]

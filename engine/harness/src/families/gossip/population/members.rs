@@ -5,7 +5,7 @@ use quorumbench_protocols::Prng;
 use super::bits::{Bits, for_each_of};
 use super::trial::EpidemicTrial;
 use super::views::Views;
-use crate::spec::Gossip;
+use crate::families::gossip::settings::Gossip;
 
 /// Nodes that are up, and the view of each.
 #[derive(Clone, Debug)]

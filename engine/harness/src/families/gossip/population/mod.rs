@@ -7,7 +7,8 @@
 //!
 //! ```
 //! # use quorumbench_harness as quorumbench;
-//! use quorumbench_harness::gossip::population::Population;
+//! use quorumbench_harness::families::gossip::population::Population;
+//! use quorumbench_harness::families::gossip::settings::Gossip;
 //! use quorumbench_harness::spec::Spec;
 //! use quorumbench_protocols::Prng;
 //!
@@ -18,7 +19,8 @@
 //! "#;
 //! let spec = Spec::parse(config, "doctest.toml", &[])?;
 //! let point = &spec.points()[0];
-//! let mut population = Population::new(point.cluster.nodes, &point.gossip);
+//! let gossip = Gossip::of(point);
+//! let mut population = Population::new(point.cluster.nodes, &gossip);
 //! let trial = population.trial(Prng::new(1), &|| true).expect("nobody stops it");
 //! assert_eq!(trial.reached(), 1000, "anti-entropy reaches everyone");
 //! # Ok::<(), quorumbench_harness::spec::SpecError>(())
@@ -47,10 +49,11 @@ mod wheel;
 
 use quorumbench_protocols::Prng;
 
-use crate::spec::{Gossip, Style};
 use median::Median;
 use plumtree::Tree;
 use spread::Spread;
+
+use crate::families::gossip::settings::{Gossip, Style};
 
 pub(crate) use asynchronous::PARTS;
 pub(crate) use median::stages;
@@ -83,7 +86,9 @@ impl<'a> Population<'a> {
     pub fn new(nodes: usize, gossip: &'a Gossip) -> Self {
         let algorithm = match gossip.style {
             Style::DirectMail => Algorithm::Mail,
-            Style::AntiEntropy | Style::Rumor => Algorithm::Contacts(Spread::new(nodes, gossip)),
+            Style::AntiEntropy | Style::Rumor | Style::EagerPush | Style::Mesh => {
+                Algorithm::Contacts(Spread::new(nodes, gossip))
+            }
             Style::MedianCounter => Algorithm::Median(Median::new(nodes, gossip)),
             Style::Plumtree => Algorithm::Tree(Tree::new(nodes, gossip)),
         };

@@ -2,8 +2,8 @@
 
 use super::trial::EpidemicTrial;
 use crate::families::gossip::results::Newcomers;
+use crate::families::gossip::settings::Gossip;
 use crate::results::Spread;
-use crate::spec::Gossip;
 
 /// Figures of one update, named as in [`Newcomers`].
 #[derive(Clone, Copy, Debug)]

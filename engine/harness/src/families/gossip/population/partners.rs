@@ -6,7 +6,7 @@ use quorumbench_protocols::gossip::{Candidates, Places, other};
 use super::history::History;
 use super::members::Members;
 use super::places::places;
-use crate::spec::{Gossip, PartnerChoice};
+use crate::families::gossip::settings::{Gossip, PartnerChoice};
 
 /// Draws partners, and counts the contacts that each node has accepted.
 #[derive(Clone, Debug)]

@@ -2,7 +2,7 @@
 
 use quorumbench_protocols::gossip::Places;
 
-use crate::spec::{Gossip, PartnerChoice};
+use crate::families::gossip::settings::{Gossip, PartnerChoice};
 
 /// Returns a ring or a grid of `nodes` nodes, where a partner at distance d is chosen with a probability proportional to
 /// d^-a; `None` if distance does not matter.

@@ -8,7 +8,7 @@ use super::members::Members;
 use super::spread::ORIGIN;
 use super::trial::EpidemicTrial;
 use super::views::Views;
-use crate::spec::Gossip;
+use crate::families::gossip::settings::Gossip;
 
 /// Nodes with an overlay, in which successive broadcasts form a tree.
 #[derive(Clone, Debug)]

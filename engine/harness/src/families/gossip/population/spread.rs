@@ -1,13 +1,14 @@
 //! Cycles of epidemics that spread by contacts.
 
 use quorumbench_protocols::Prng;
-use quorumbench_protocols::gossip::other;
+use quorumbench_protocols::gossip::{Acts, Exchange, other};
 
 use super::bits::for_each_of;
 use super::partners::Partners;
 use super::trial::EpidemicTrial;
 use super::update::Update;
-use crate::spec::{Acts, Exchange, Gossip, Rounds, Style};
+use crate::families::gossip::settings::{Gossip, Style};
+use crate::spec::Rounds;
 
 /// Nodes among which updates spread.
 #[derive(Clone, Debug)]

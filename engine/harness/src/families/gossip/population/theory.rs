@@ -4,8 +4,11 @@
 //! `traffic`. The formulas for rounds hold up to a constant. The residue predicted for a coin is also shown for a
 //! counter, whose actual residue is lower.
 
+use quorumbench_protocols::gossip::{Acts, Exchange, Interest, Stop, Toss};
+
 use crate::families::gossip::results::Theory;
-use crate::spec::{Acts, Exchange, Gossip, Interest, PartnerChoice, Rounds, Stop, Style, Toss, View};
+use crate::families::gossip::settings::{Gossip, PartnerChoice, Style, View};
+use crate::spec::Rounds;
 
 /// Returns the predictions for `nodes` nodes with these rules, which were measured to send `traffic` updates each. Empty
 /// where none is published: for partners that refuse, and for lost updates, except with direct mail.
@@ -33,7 +36,7 @@ pub(super) fn of(nodes: usize, gossip: &Gossip, traffic: f64) -> Theory {
         Style::MedianCounter => Theory::default(),
         // A broadcast tree has no redundancy, and reaches all nodes: section 3 of the Plumtree paper.
         Style::Plumtree => Theory { rounds_last: None, residue: Some(0.0), residue_of_traffic: None },
-        Style::Rumor => Theory {
+        Style::Rumor | Style::EagerPush | Style::Mesh => Theory {
             rounds_last: None,
             residue: residue(gossip),
             residue_of_traffic: (gossip.exchange == Exchange::Push).then(|| (-traffic).exp()),

@@ -6,10 +6,10 @@ use serde::{Deserialize, Serialize};
 
 use super::trial::EpidemicTrial;
 use crate::families::gossip::results::{TimeToShare, Timed};
+use crate::families::gossip::settings::{Gossip, Style};
 use crate::figures::Figure;
 use crate::results::Spread;
 use crate::sorting::SharedSort;
-use crate::spec::{Gossip, Style};
 
 /// The times and bytes that nodes which exchange messages record in a trial.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
@@ -237,7 +237,7 @@ fn derived_bytes(nodes: usize, gossip: &Gossip, trial: &EpidemicTrial) -> f64 {
             trial.digests as f64 * (2.0 * head + ENTRY_BYTES * listed) + ENTRY_BYTES * wanted * sent
         }
         Style::Rumor if gossip.exchange.pulls() => contacts * head,
-        Style::Rumor => 0.0,
+        Style::Rumor | Style::EagerPush | Style::Mesh => 0.0,
     };
     let handshakes = if gossip.connection_limit.is_some() { 2.0 * contacts * head } else { 0.0 };
     bytes_of_copies(gossip, trial) + others + handshakes
@@ -262,7 +262,7 @@ fn idle_bytes_per_round(gossip: &Gossip) -> f64 {
         Style::AntiEntropy => digest_and_response,
         Style::MedianCounter => 2.0 * (head + list),
         Style::Rumor if gossip.exchange.pulls() => head,
-        Style::Rumor | Style::DirectMail | Style::Plumtree => return backup,
+        Style::Rumor | Style::EagerPush | Style::Mesh | Style::DirectMail | Style::Plumtree => return backup,
     };
     let handshake = if gossip.connection_limit.is_some() { 2.0 * head } else { 0.0 };
     let partners = if gossip.is_partial() { gossip.fanout.min(gossip.view_size) } else { gossip.fanout };

@@ -8,8 +8,8 @@ use quorumbench_protocols::Prng;
 use super::newcomers::{self, Arrivals};
 use super::{EpidemicTrial, Population, TrialTimes, theory};
 use crate::families::gossip::results::{Epidemic, Reach, Timed};
+use crate::families::gossip::settings::{Gossip, Style};
 use crate::results::Spread;
-use crate::spec::{Gossip, Style};
 use crate::trials::parallel;
 
 /// Progress of a point's trials.

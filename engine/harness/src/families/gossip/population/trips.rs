@@ -6,11 +6,10 @@
 //! sender knew at departure, and meets what its recipient knows on arrival.
 
 use quorumbench_protocols::Prng;
-use quorumbench_protocols::gossip::other;
+use quorumbench_protocols::gossip::{Interest, other};
 
 use super::spread::Spread;
 use super::wheel::{TICKS, Wheel};
-use crate::spec::Interest;
 
 /// All messages under way.
 ///

@@ -1,11 +1,13 @@
 //! Update that spreads by contacts: the nodes that know it, those that spread it, and the effects of contacts.
 
 use quorumbench_protocols::Prng;
+use quorumbench_protocols::gossip::{Acts, Interest, Judging, Pulls};
 
 use super::bits::Bits;
 use super::history::History;
 use super::interest::Interests;
-use crate::spec::{Acts, Gossip, Interest, Judging, Pulls, Rounds, Style};
+use crate::families::gossip::settings::Gossip;
+use crate::spec::Rounds;
 
 /// State of one update.
 #[derive(Clone, Debug)]
@@ -38,7 +40,7 @@ impl Update {
         Self {
             known: Bits::new(nodes),
             fresh: Bits::new(nodes),
-            interests: (gossip.style == Style::Rumor).then(|| Interests::new(nodes)),
+            interests: gossip.style.is_rumor().then(|| Interests::new(nodes)),
             history: History::new(nodes, gossip.partners),
             on_arrival: gossip.judging == Judging::Arrival || gossip.rounds == Rounds::Asynchronous,
             at_once: gossip.acts == Acts::SameCycle,

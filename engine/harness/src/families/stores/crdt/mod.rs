@@ -8,7 +8,7 @@
 //! # use quorumbench_harness as quorumbench;
 //! use std::sync::atomic::AtomicBool;
 //!
-//! use quorumbench_harness::crdt::converge;
+//! use quorumbench_harness::families::stores::crdt::converge;
 //! use quorumbench_harness::spec::Spec;
 //!
 //! let config = r#"
@@ -39,7 +39,8 @@ use quorumbench_protocols::reconcile::{
 use quorumbench_protocols::{NodeId, Prng};
 
 use super::results::Convergence;
-use crate::spec::{self, CrdtType, DeletionName, DigestName, Point, ProtocolName, SyncName};
+use crate::families::stores::settings::{self, CrdtType, DeletionName, DigestName, Replication, SyncName};
+use crate::spec::{Point, ProtocolName};
 use crate::trials::parallel;
 use trial::{Plan, Remains, Trial};
 use workload::{Drawn, key, value};
@@ -56,9 +57,10 @@ pub fn converge(
     progress: &mut dyn FnMut(usize),
 ) -> Option<Convergence> {
     let seeds = Prng::new(seed);
+    let data = settings::Crdt::of(point).data;
     let one = |index: usize, go_on: &dyn Fn() -> bool| {
         let mut prng = seeds.fork(index as u64);
-        match (point.cluster.protocol, point.crdt.data) {
+        match (point.cluster.protocol, data) {
             (ProtocolName::Database, _) => database(point, &prng, go_on),
             (_, CrdtType::GCounter) => crdt::<GCounter>(point, &mut prng, go_on),
             (_, CrdtType::PnCounter) => crdt::<PnCounter>(point, &mut prng, go_on),
@@ -69,12 +71,12 @@ pub fn converge(
     // Sorted by number, whichever trial ended first, so that floating-point sums are the same to the last bit.
     let mut all = BTreeMap::new();
     let mut take = |index, trial| _ = all.insert(index, trial);
-    let finished = parallel::run(point.replication.trials, threads, interrupted, progress, &|| &one, &mut take);
+    let finished = parallel::run(Replication::of(point).trials, threads, interrupted, progress, &|| &one, &mut take);
     finished.then(|| tally::convergence(point.cluster.nodes, &all.into_values().collect::<Vec<_>>()))
 }
 
 fn crdt<C: Crdt + Drawn>(point: &Point, prng: &mut Prng, go_on: &dyn Fn() -> bool) -> Option<Trial> {
-    let crdt = &point.crdt;
+    let crdt = settings::Crdt::of(point);
     match crdt.sync {
         SyncName::State => crdt_by::<C, _>(point, prng, go_on, &ByState::<C>::new),
         SyncName::Op => crdt_by::<C, _>(point, prng, go_on, &ByOperation::<C>::new),
@@ -95,17 +97,17 @@ fn crdt_by<C: Drawn, R: Replica<Update = C::Update>>(
     go_on: &dyn Fn() -> bool,
     replica: &dyn Fn(NodeId) -> R,
 ) -> Option<Trial> {
-    let (crdt, nodes) = (&point.crdt, point.cluster.nodes);
+    let (crdt, replication, nodes) = (&settings::Crdt::of(point), &Replication::of(point), point.cluster.nodes);
     let links = topology::links(crdt, nodes, prng);
     let newcomer = topology::links_of_a_newcomer(crdt, nodes, prng);
     let plan = Plan {
-        replication: &point.replication,
+        replication,
         nodes,
         links,
         newcomer,
         begin: 0,
         replica: &|id, _| replica(id),
-        draw: &|prng| C::draw(prng, &point.replication),
+        draw: &|prng| C::draw(prng, replication),
         deletions: Vec::new(),
         remains: &|_| None,
     };
@@ -113,7 +115,7 @@ fn crdt_by<C: Drawn, R: Replica<Update = C::Update>>(
 }
 
 fn database(point: &Point, prng: &Prng, go_on: &dyn Fn() -> bool) -> Option<Trial> {
-    let (replication, rules, nodes) = (&point.replication, &point.database, point.cluster.nodes);
+    let (replication, rules, nodes) = (&Replication::of(point), &settings::Database::of(point), point.cluster.nodes);
     let options = DatabaseOptions { digest: digest(rules), deletion: deletion(rules) };
     // The initial items must not count as recent updates.
     let begin = rules.window as u64 + 2;
@@ -152,7 +154,7 @@ fn database(point: &Point, prng: &Prng, go_on: &dyn Fn() -> bool) -> Option<Tria
     trial::run(&plan, prng, go_on)
 }
 
-fn digest(rules: &spec::Database) -> Digest {
+fn digest(rules: &settings::Database) -> Digest {
     match rules.digest {
         DigestName::Whole => Digest::Whole,
         DigestName::Checksum => Digest::Checksum,
@@ -161,7 +163,7 @@ fn digest(rules: &spec::Database) -> Digest {
     }
 }
 
-fn deletion(rules: &spec::Database) -> Deletion {
+fn deletion(rules: &settings::Database) -> Deletion {
     let retention = rules.retention as u64;
     match rules.deletion {
         DeletionName::None => Deletion::None,

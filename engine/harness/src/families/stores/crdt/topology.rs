@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use quorumbench_protocols::Prng;
 
-use crate::spec::{Crdt, Topology};
+use crate::families::stores::settings::{Crdt, Topology};
 
 /// Links between this many replicas. They form a connected graph.
 pub(super) fn links(crdt: &Crdt, nodes: usize, prng: &mut Prng) -> Vec<(usize, usize)> {
@@ -63,7 +63,7 @@ mod tests {
                  crdt = {{ topology = '{topology}' }}"
             );
             let spec = Spec::parse(&text, "x", &[]).unwrap_or_else(|error| panic!("{error}"));
-            let links = links(&spec.points()[0].crdt, nodes, &mut Prng::new(3));
+            let links = links(&Crdt::of(&spec.points()[0]), nodes, &mut Prng::new(3));
             assert_eq!(links.len(), expected, "{topology}");
             assert!(links.iter().all(|(one, other)| one < other && *other < nodes));
             let mut reached = BTreeSet::from([0]);

@@ -4,7 +4,7 @@ use quorumbench_protocols::reconcile::Replica;
 use quorumbench_protocols::{NodeId, Prng};
 
 use super::world::{Sent, World};
-use crate::spec::Replication;
+use crate::families::stores::settings::Replication;
 
 /// Settings of a trial.
 pub(super) struct Plan<'a, R: Replica> {

@@ -4,7 +4,7 @@ use bytes::Bytes;
 use quorumbench_protocols::Prng;
 use quorumbench_protocols::crdt::{Crdt, GCounter, LwwMap, MapUpdate, OrSet, PnCounter, SetUpdate};
 
-use crate::spec::Replication;
+use crate::families::stores::settings::Replication;
 
 /// A data type with random updates.
 pub(super) trait Drawn: Crdt {

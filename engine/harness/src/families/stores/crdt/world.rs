@@ -6,7 +6,7 @@ use quorumbench_protocols::crdt::Size;
 use quorumbench_protocols::reconcile::{Letter, Replica};
 use quorumbench_protocols::{NodeId, Prng};
 
-use crate::spec::Replication;
+use crate::families::stores::settings::Replication;
 
 /// Replicas that exchange messages in synchronous rounds.
 ///

@@ -12,6 +12,7 @@ use crate::families::systems::adapter::address::{MemberAddress, WrittenEndpoint}
 use crate::families::systems::adapter::growth::{Growth, write_bytes};
 use crate::families::systems::adapter::secret::user;
 use crate::families::systems::adapter::tls::{has_tls, tls_of};
+use crate::families::systems::described::description::Description;
 use crate::registry::{PLAINTEXT_PASSWORD, SystemInfo};
 use crate::spec::{OperationKind, Point};
 use crate::text::console::note;
@@ -39,7 +40,7 @@ pub(super) fn reach(point: &Point, info: SystemInfo) -> io::Result<Vec<MemberAdd
 
 /// Refuses to send a password to another machine in plain text.
 pub(in super::super) fn check_plaintext(point: &Point) -> Result<(), String> {
-    let reveals_password = match point.description().filter(|description| description.has_text_protocol()) {
+    let reveals_password = match Description::of(point).filter(|description| description.has_text_protocol()) {
         Some(description) => description.reveals_password(point),
         None => user(&point.settings).is_some() && point.settings.switch(PLAINTEXT_PASSWORD).is_ok(),
     };

@@ -291,7 +291,7 @@ impl Guard {
         let Some(bytes) = point.load.preload_limit.or(self.tightest().is_none().then_some(MAX_STARTED_BYTES)) else {
             return Ok(());
         };
-        let fit = (bytes / (point.servers() * (NODE_BYTES as usize + point.payloads().mean()))) as u64;
+        let fit = (bytes / (point.cluster.replicas * (NODE_BYTES as usize + point.payloads().mean()))) as u64;
         if fit >= point.preloaded_keys() {
             return Ok(());
         }

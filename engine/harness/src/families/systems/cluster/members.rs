@@ -98,7 +98,7 @@ impl StartedMembers {
     ) -> io::Result<Self> {
         let hosts = (point.cluster.placement == Placement::Hosts).then(|| PointHosts::of(point)).transpose()?;
         let (mut reserved, mut addresses) = (Vec::new(), Vec::new());
-        for id in 0..point.servers() {
+        for id in 0..point.cluster.replicas {
             if let Some(hosts) = &hosts {
                 addresses.push(hosts.reserve_exactly(point, id)?);
                 continue;
@@ -123,7 +123,7 @@ impl StartedMembers {
         Ok(Self {
             setup: Setup::of(point)?,
             processes,
-            states: vec![MemberState::Down; point.servers()],
+            states: vec![MemberState::Down; point.cluster.replicas],
             plan,
             command: Vec::new(),
             reserved,
@@ -244,7 +244,7 @@ pub fn try_hosts(points: &[Point]) -> io::Result<()> {
     let mut tried = Vec::new();
     for point in points.iter().filter(|point| point.cluster.placement == Placement::Hosts) {
         let Some(info) = point.cluster.protocol.info().system else { continue };
-        let needs = (point.cluster.protocol, point.servers(), &point.settings, point.has_slow_disk());
+        let needs = (point.cluster.protocol, point.cluster.replicas, &point.settings, point.has_slow_disk());
         if !tried.contains(&needs) {
             tried.push(needs);
             StartedMembers::new(point, info.adapter, fresh_run(), &Network::default(), false)?;

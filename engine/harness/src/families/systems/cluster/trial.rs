@@ -106,7 +106,7 @@ pub(super) fn findings(
 /// Prints the findings that change the run. A curve takes minutes, and a search does not show the warnings of the candidates that it
 /// drops.
 fn tell(point: &Point, run: Run, findings: &TrialFindings) {
-    let system = point.description().map_or(point.cluster.protocol.name().into(), |it| with_settings(point, it));
+    let system = Description::of(point).map_or(point.cluster.protocol.name().into(), |it| with_settings(point, it));
     if findings.is_unreplicated {
         note(&format!("note: {system} acknowledges writes before it replicates them, so it is not ranked"));
     }
@@ -130,7 +130,7 @@ fn tell(point: &Point, run: Run, findings: &TrialFindings) {
 }
 
 fn claims_sync(point: &Point) -> bool {
-    point.description().is_some() && point.storage.durability == Durability::Fsync
+    Description::of(point).is_some() && point.storage.durability == Durability::Fsync
 }
 
 /// Names a system with those of its description's settings that differ from their defaults.

@@ -262,7 +262,7 @@ pub fn commands(points: &[Point]) -> Vec<(&'static str, Vec<String>)> {
     let mut all: Vec<(&str, Vec<String>)> = Vec::new();
     for point in points {
         let name = point.cluster.protocol.name();
-        if let Some(description) = point.description()
+        if let Some(description) = Description::of(point)
             && all.iter().all(|(other, _)| *other != name)
         {
             all.push((name, description.sample_commands(point)));
@@ -274,7 +274,7 @@ pub fn commands(points: &[Point]) -> Vec<(&'static str, Vec<String>)> {
 
 /// Returns the settings of a point with made-up addresses.
 pub(crate) fn sample_settings(point: &Point) -> SystemSettings {
-    with_sample_addresses(SystemSettings::of(point), point.servers())
+    with_sample_addresses(SystemSettings::of(point), point.cluster.replicas)
 }
 
 fn with_sample_addresses(settings: SystemSettings, members: usize) -> SystemSettings {

@@ -12,7 +12,7 @@ use super::lines::{LinesSession, driver_token};
 use super::placeholders::{MemberList, Placeholders};
 use super::template::Template;
 use crate::families::systems::adapter::{MemberPlan, System, SystemSession, SystemSettings};
-use crate::spec::{DescriptionFile, Durability, Point};
+use crate::spec::{DescriptionFacts, DescriptionFile, Durability, Point};
 
 /// A system as its file describes it.
 #[derive(Debug)]
@@ -84,6 +84,23 @@ pub(crate) enum Wire {
 pub(crate) const CONNECTIONS: &str = "connections";
 
 impl Description {
+    /// Returns the description of a point's system; `None` unless `--system` has added that.
+    pub(crate) fn of(point: &Point) -> Option<&'static Self> {
+        point.cluster.protocol.info().system?.description
+    }
+
+    pub(super) fn facts(&'static self) -> DescriptionFacts {
+        DescriptionFacts {
+            file: &self.file,
+            has_status: self.has_status(),
+            has_driver: self.driver.is_some(),
+            has_text_protocol: self.has_text_protocol(),
+            takes_election_timeout: self.takes_election_timeout,
+            takes_heartbeat: self.takes_heartbeat,
+            durability: self.durability,
+        }
+    }
+
     pub(crate) fn http(&self) -> Option<&HttpApi> {
         if let Wire::Http(api) = &self.wire { Some(api) } else { None }
     }
@@ -155,22 +172,6 @@ impl System for Description {
             }
         }
         Ok(())
-    }
-}
-
-impl Point {
-    /// Returns the description of the point's system; `None` unless `--system` has added that.
-    pub(crate) fn description(&self) -> Option<&'static Description> {
-        self.cluster.protocol.info().system?.description
-    }
-
-    /// Returns whether the point's clients speak `lines` or HTTP.
-    pub(crate) fn has_text_protocol(&self) -> bool {
-        self.description().is_some_and(Description::has_text_protocol)
-    }
-
-    pub(crate) fn has_driver(&self) -> bool {
-        self.description().is_some_and(|description| description.driver.is_some())
     }
 }
 

@@ -38,7 +38,7 @@ use crate::spec::{DescriptionFile, EntryName, Key, Placement, Point, ReadsMode, 
 
 pub(crate) static FAMILY: Family = Family {
     conflict,
-    preflight: |point| point.description().map_or(Ok(()), |description| description.find_client_programs(point)),
+    preflight: |point| Description::of(point).map_or(Ok(()), |description| description.find_client_programs(point)),
     subject: "your own system",
     configs: configs!("system-curve" "system-failover" "system-faults" "system-gate" "system-drill"),
     parts: &[results::PART],
@@ -69,7 +69,7 @@ pub fn check_needs(points: &[Point]) -> Result<(), String> {
     let mut checked = Vec::new();
     let mut problems = Vec::new();
     for point in points.iter().filter(|point| point.cluster.placement != Placement::Hosts) {
-        let Some(description) = point.description().filter(|it| !checked.contains(&&it.name)) else { continue };
+        let Some(description) = Description::of(point).filter(|it| !checked.contains(&&it.name)) else { continue };
         checked.push(&description.name);
         let settings = sample_settings(point);
         let placeholders = description.placeholders(&settings, None);
@@ -80,7 +80,11 @@ pub fn check_needs(points: &[Point]) -> Result<(), String> {
 
 /// Describes a system. `lender` is the built-in one whose wire protocol it has.
 fn info(description: &'static Description, lender: Option<&ProtocolInfo>) -> ProtocolInfo {
-    let mut system = SystemInfo { description: Some(description), ..SystemInfo::new(description) };
+    let mut system = SystemInfo {
+        description: Some(description),
+        described: Some(description.facts()),
+        ..SystemInfo::new(description)
+    };
     system.connections_key = description.http().map(|_| CONNECTIONS);
     if let Some(SystemInfo { usual_port, needs_keys, stale_reads, removal, .. }) = lender.and_then(|info| info.system) {
         system = SystemInfo { usual_port, needs_keys, stale_reads, removal, ..system };
@@ -110,7 +114,7 @@ fn info(description: &'static Description, lender: Option<&ProtocolInfo>) -> Pro
 }
 
 fn conflict(point: &Point) -> Option<Conflict> {
-    let description = point.description()?;
+    let description = Description::of(point)?;
     let system = point.cluster.protocol;
     let own_key = |name| Spec::keys().iter().copied().find(|key| key.section == system.name() && key.name == name);
     let refused = |key: &'static Key, why: &str, help: &str| {

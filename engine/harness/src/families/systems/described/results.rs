@@ -6,6 +6,7 @@ use schemars::{JsonSchema, SchemaGenerator};
 use serde::Serialize;
 use serde_json::json;
 
+use super::description::Description;
 use crate::check::witness::WitnessViolation;
 use crate::cluster::Measured;
 use crate::registry::{Findings, LinePart};
@@ -32,7 +33,7 @@ struct DescribedLine {
 
 #[expect(clippy::unnecessary_wraps, reason = "the parts of other families can fail")]
 fn findings(point: &Point, measured: &Measured, _: bool) -> Result<Option<Findings>, WitnessViolation> {
-    let (Some(description), Some(report)) = (point.description(), &measured.system) else { return Ok(None) };
+    let (Some(description), Some(report)) = (Description::of(point), &measured.system) else { return Ok(None) };
     let mut own_settings = BTreeMap::new();
     if let Some(durability) = description.durability
         && !point.is_attached()

@@ -1,5 +1,6 @@
 //! Warnings that only a described system can get: what its trial has found.
 
+use super::description::Description;
 use crate::cluster::SystemReport;
 use crate::diagnosis::doubts::WarningSeverity::Failing;
 use crate::diagnosis::doubts::{Repetition, WarningKind, warning};
@@ -76,5 +77,5 @@ fn no_keep_alive(repetition: &Repetition<'_>) -> Option<String> {
 
 /// Returns the name and the report of a described system; `None` for any other protocol.
 fn described<'a>(repetition: &Repetition<'a>) -> Option<(&'a str, &'a SystemReport)> {
-    Some((&repetition.point.description()?.name, repetition.measured.system.as_ref()?))
+    Some((&Description::of(repetition.point)?.name, repetition.measured.system.as_ref()?))
 }

@@ -82,7 +82,7 @@ const LIFE: u32 = 1000;
 
 impl Coordinators {
     pub(super) fn new(point: &Point, client: NodeId, prng: &Prng, is_traced: bool) -> Self {
-        let settings = point.transactions;
+        let settings = Transactions::of(point);
         let calls = CallSettings::of(point);
         Self {
             outgoing: vec![Outgoing::default(); point.cluster.groups.into()],

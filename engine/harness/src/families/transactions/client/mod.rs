@@ -20,6 +20,7 @@ use quorumbench_protocols::commit::{Members, Scheme, TxnId};
 use quorumbench_protocols::{Frame, Nanos, NodeId, Prng};
 
 use super::check::Note;
+use crate::families::transactions::settings::Transactions;
 use crate::spec::Point;
 
 mod coordinators;
@@ -79,7 +80,7 @@ enum Poll {
 const POLLS_PER_RECHECK: u64 = 4;
 
 pub(super) fn workload(point: &Point, client: NodeId, seed: u64, is_traced: bool) -> Option<Box<dyn Workload>> {
-    let settings = point.transactions;
+    let settings = Transactions::of(point);
     point.has_transactions().then(|| -> Box<dyn Workload> {
         Box::new(TransactionManager {
             health: Health::default(),

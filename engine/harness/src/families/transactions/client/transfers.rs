@@ -4,7 +4,8 @@ use quorumbench_protocols::Prng;
 use quorumbench_protocols::commit::{Bank, Part, Participant, Plan};
 
 use super::super::keys::READ_ONLY;
-use crate::spec::{Point, Transactions};
+use crate::families::transactions::settings::Transactions;
+use crate::spec::Point;
 
 /// A seeded stream of transactions.
 ///
@@ -28,7 +29,7 @@ const MAX_AMOUNT: u64 = 100;
 impl Transfers {
     pub(super) fn new(point: &Point, seed: u64) -> Self {
         Self {
-            settings: point.transactions,
+            settings: Transactions::of(point),
             groups: (0..point.cluster.groups).collect(),
             readers: point.get(&READ_ONLY),
             prng: Prng::new(seed),

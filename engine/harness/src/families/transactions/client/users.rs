@@ -7,7 +7,7 @@ use quorumbench_protocols::commit::{Coordinator, Plan, Reason, Verdict};
 use quorumbench_protocols::{Nanos, Prng};
 
 use super::transfers::Transfers;
-use crate::spec::Transactions;
+use crate::families::transactions::settings::Transactions;
 
 /// A user who waits for an answer.
 #[derive(Clone, Copy, Debug)]

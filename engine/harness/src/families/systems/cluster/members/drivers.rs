@@ -46,7 +46,7 @@ pub(crate) struct DriversReading {
 impl Drivers {
     /// Reserves the ports of a point's drivers, but starts none; `None` if the point has none.
     pub(crate) fn of(point: &Point, info: SystemInfo, run: u64, network: &Network) -> io::Result<Option<Self>> {
-        let Some(description) = point.description().filter(|description| description.driver.is_some()) else {
+        let Some(description) = Description::of(point).filter(|description| description.driver.is_some()) else {
             return Ok(None);
         };
         let (first_node, clients) = (point.replica_nodes(), point.load.clients);

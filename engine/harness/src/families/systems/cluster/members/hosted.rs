@@ -42,7 +42,7 @@ impl HostedMembers {
     /// Starts a keeper for each member, and waits until all have found the program.
     pub(super) fn new(point: &Point, hosts: &PointHosts, plan: &ClusterPlan, filters_syncs: bool) -> io::Result<Self> {
         let mut members = Self { keepers: Vec::new() };
-        for id in 0..point.servers() {
+        for id in 0..point.cluster.replicas {
             let mut assignment = Assignment { point: point.clone(), id, plan: plan.clone(), filters_syncs };
             hosts.adapt(id, &mut NodeCpus::default(), &mut assignment.point);
             let keeper = Keeper::start(hosts, &assignment);

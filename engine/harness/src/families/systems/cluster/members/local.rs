@@ -48,7 +48,7 @@ impl LocalMembers {
             adapter,
             program,
             settings,
-            description: point.description(),
+            description: Description::of(point),
             unfiltered: if filters_syncs { obstacle_to_filter(point) } else { Some(BlindSpot::NoFilter) },
             supervisor,
         })
@@ -119,7 +119,7 @@ pub(crate) fn check_slow_disk(point: &Point) -> Result<(), String> {
 }
 
 fn obstacle_to_filter(point: &Point) -> Option<BlindSpot> {
-    if point.description().is_some_and(|description| description.has_daemon(point)) {
+    if Description::of(point).is_some_and(|description| description.has_daemon(point)) {
         return Some(BlindSpot::Daemon);
     }
     (!SyncDelay::is_available()).then_some(BlindSpot::NoFilter)

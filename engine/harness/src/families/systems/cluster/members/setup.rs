@@ -24,7 +24,7 @@ pub(crate) struct Setup {
 impl Setup {
     /// Returns `None` if the point has no such commands.
     pub(super) fn of(point: &Point) -> io::Result<Option<Self>> {
-        let Some(description) = point.description().filter(|description| !description.setup.is_empty()) else {
+        let Some(description) = Description::of(point).filter(|description| !description.setup.is_empty()) else {
             return Ok(None);
         };
         Ok(Some(Self {
