@@ -4,15 +4,14 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
-use std::sync::LazyLock;
 
+use quorumbench_harness::results::migrate::unrecorded_choice;
 use quorumbench_harness::results::{Coordinates, Resource, StoredRun, THREADS, WINDOW_BYTES, setting_of};
 use quorumbench_harness::sorting::InsertAll;
+use quorumbench_harness::spec::keys;
 use quorumbench_harness::spec::keys::value::AUTO;
-use quorumbench_harness::spec::keys::{self, PRELOAD};
 use quorumbench_harness::spec::{
-    Key, MIN_AUTO_SNAPSHOT_BYTES, MIN_AUTO_SNAPSHOT_SLOTS, PreloadName, ProtocolName, SnapshotBasis, Spec,
-    quic_congestion_name,
+    Key, MIN_AUTO_SNAPSHOT_BYTES, MIN_AUTO_SNAPSHOT_SLOTS, ProtocolName, SnapshotBasis, Spec, quic_congestion_name,
 };
 use quorumbench_harness::text::{bytes_text, json_text};
 use serde::Deserialize;
@@ -20,7 +19,6 @@ use serde_json::Value as Json;
 
 use super::amount;
 use super::lists::distinct;
-use super::subjects::add_arguments;
 
 /// A default that differs between an older and a newer run.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -45,7 +43,6 @@ impl Defaults {
     /// Finds the keys, and removes their defaults from the runs' coordinates. A value that a list leaves to the program becomes
     /// the coordinate `auto`.
     pub(super) fn align(runs: &mut [StoredRun]) -> Self {
-        runs.iter_mut().for_each(add_arguments);
         let keys = keys_with_several_defaults(runs);
         let mut open: BTreeMap<String, BTreeSet<String>> = BTreeMap::new();
         runs.iter()
@@ -78,7 +75,9 @@ impl Defaults {
             if [CONGESTION, keys::QUIC_CONGESTION.coordinate].contains(&name) {
                 return congestion_of(lines[side]).map(str::to_owned);
             }
-            setting_of(lines[side], name).or_else(|| unrecorded_choice(lines[side], name)).map(json_text)
+            setting_of(lines[side], name)
+                .map(json_text)
+                .or_else(|| unrecorded_choice(lines[side], name).map(Into::into))
         };
         let mut changed = Vec::new();
         let is_reached =
@@ -138,7 +137,7 @@ fn keys_with_several_defaults(runs: &[StoredRun]) -> Vec<&'static Key> {
 
 /// Returns the value of a key in a run, if that was the default of the run's program.
 pub(super) fn default_in(run: &StoredRun, key: &Key) -> Option<String> {
-    let default = run.manifest.get("defaults").unwrap_or(&UNRECORDED)[key.section].get(key.name)?;
+    let default = run.manifest["defaults"][key.section].get(key.name)?;
     (run.manifest["spec"][key.section][key.name] == *default).then(|| json_text(default))
 }
 
@@ -236,23 +235,6 @@ const TRAILING_SLOTS: &str = "trailing_slots";
 const SEND_ORDER: &str = "send_order";
 /// The largest payload of gossip that fits into ten packets with its headers.
 const MAX_BURST_PAYLOAD: f64 = 14_400.0;
-
-/// Returns the way in which a line's protocol worked before that became a setting.
-fn unrecorded_choice(line: &Json, name: &str) -> Option<&'static Json> {
-    static EMPTY_STORE: LazyLock<Json> = LazyLock::new(|| PreloadName::Off.name().into());
-    static UNLIMITED: LazyLock<Json> = LazyLock::new(|| "unlimited".into());
-    if name == PRELOAD.coordinate {
-        return Some(&EMPTY_STORE);
-    }
-    if name == WINDOW_BYTES {
-        return Some(&UNLIMITED);
-    }
-    UNRECORDED["chosen"][name].get(line["axes"]["protocol"].as_str()?)
-}
-
-/// The defaults of the last release whose manifests lack them, and its choices by protocol. This file never changes.
-static UNRECORDED: LazyLock<Json> =
-    LazyLock::new(|| serde_json::from_str(include_str!("unrecorded_defaults.json")).expect("the file is JSON"));
 
 /// Returns the settings that the program chose for a line.
 fn choices(line: &Json) -> impl Iterator<Item = &str> {

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
 use quorumbench_harness::results::{Coordinates, StoredRun};
-use quorumbench_harness::sorting::{InsertAll, SharedSort};
+use quorumbench_harness::sorting::SharedSort;
 use quorumbench_harness::spec::Placement;
 use quorumbench_harness::spec::keys::value::AUTO;
 use quorumbench_harness::text::terminal::visible;
@@ -112,20 +112,6 @@ impl<'a> Subject<'a> {
 /// Returns a sentence for each system that a run has measured.
 pub(super) fn sentences(run: &StoredRun) -> Vec<String> {
     Subject::all_of(run).iter().map(|subject| visible(&subject.sentence())).collect()
-}
-
-/// Gives the points of a system their arguments as a coordinate, which older releases stored only in the manifest.
-pub(super) fn add_arguments(run: &mut StoredRun) {
-    let completed = |(mut at, lines): (Coordinates, Vec<Json>)| {
-        let system = lines[0]["axes"]["protocol"].as_str().filter(|_| lines[0]["system"].is_object());
-        if let Some(system) = system
-            && let Some(words) = run.manifest["spec"][system][ARGS].as_str()
-        {
-            at.entry(format!("{system}_{ARGS}")).or_insert_with(|| words.into());
-        }
-        (at, lines)
-    };
-    run.points = std::mem::take(&mut run.points).into_iter().map(completed).insert_all();
 }
 
 /// The names under which people see the programs of systems: their versions, in place of their paths.

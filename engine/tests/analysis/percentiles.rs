@@ -42,7 +42,7 @@ fn a_percentile_of_the_question_is_shown_and_compared() {
 
 #[test]
 fn a_run_of_an_earlier_release_has_any_percentile() {
-    let run = root().join("engine/tests/data/released/runs/18ab0b5-faults");
+    let run = root().join("engine/tests/data/stored/runs/18ab0b5-faults");
     let line = &lines(&run)[0];
     let times = decode_histogram(line["histograms"]["response"].as_str().expect("a text")).expect("a histogram");
     let said = Desk::new("").run(&["export", run.to_str().expect("a path"), "--format", "csv", "--metric", "p99.5"]);

@@ -10,8 +10,8 @@ use std::path::Path;
 use std::process::Child;
 
 use quorumbench_cli::tune::{
-    Bench, Contender, Goal, Journal, JournalError, Observation, Plan, Settings, Slo, TrialLoad, TuneConclusion,
-    TuneOutcome, TuneTrial, search,
+    Bench, Contender, Goal, Journal, JournalError, Observation, Plan, SearchPhase, Settings, Slo, TrialLoad,
+    TuneConclusion, TuneOutcome, TuneTrial, search,
 };
 use quorumbench_harness::results::StoredRun;
 use quorumbench_protocols::Prng;
@@ -310,10 +310,25 @@ fn a_search_that_is_interrupted_anywhere_goes_on_to_the_same_end() {
         assert_eq!(run(&name, usize::MAX).expect("it goes on"), whole, "after {dies_after} runs");
         assert_eq!(measured.replace(0), steps, "no run is done twice");
     }
-    let other = Plan { seed: 6, ..plan.clone() };
-    let mortal = Mortal { left: 0, measured: &measured };
-    let mut journal = Journal::open(&folder.path().join("whole"), &other.slo, mortal).expect("a journal");
-    assert!(matches!(search(&other, &mut journal), Err(JournalError::Differs { line: 1, .. })));
+}
+
+#[test]
+fn a_journal_answers_each_trial_once_in_any_order() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let (plan, measured) = (plan(grid()[..1].to_vec(), "p99<5ms", 5), Cell::new(0));
+    let ask = |seeds: &[u64]| {
+        let mortal = Mortal { left: usize::MAX, measured: &measured };
+        let mut journal = Journal::open(&folder.path().join("steps"), &plan.slo, mortal).expect("a journal");
+        for &seed in seeds {
+            let (settings, load) = (plan.default.clone(), TrialLoad::Open { rate: 100.0 });
+            let trial = TuneTrial { phase: SearchPhase::Halving, settings, load, seconds: 1.0, seed };
+            journal.measure(&trial).expect("a result");
+        }
+        journal.asked_steps().iter().map(|step| step.step).collect::<Vec<_>>()
+    };
+    assert_eq!(ask(&[7, 8, 9]), [0, 1, 2]);
+    assert_eq!(ask(&[9, 5, 7, 7]), [2, 3, 0, 4]);
+    assert_eq!(measured.get(), 5);
 }
 
 /// A commit takes only a round trip of 40 ms, and batches linger for longer than that unless they are full. A window of full
@@ -563,12 +578,12 @@ fn of_two_searches_in_one_folder_the_second_is_refused() {
     child.wait().expect("it ends");
     let resumed = desk.run(&["tune", "--resume", &name, "--quiet", "--json"]);
     assert_eq!((resumed.code, &document(&resumed)["state"]), (Some(0), &"complete".into()), "{resumed:?}");
-    // Steps that do not belong to an unfinished search end it, without an offer to resume.
+    // A damaged step ends an unfinished search, without an offer to resume.
     let mut document = document(&resumed);
     document["state"] = "interrupted".into();
     fs::write(dir.join("tune.json"), document.to_string()).expect("written");
     let steps = fs::read_to_string(dir.join("steps.jsonl")).expect("they are there");
-    fs::write(dir.join("steps.jsonl"), steps.replacen("\"seed\":", "\"seed\":1", 1)).expect("written");
+    fs::write(dir.join("steps.jsonl"), steps.replacen("\"step\":0", "\"step\":1", 1)).expect("written");
     let said = desk.run(&["tune", "--resume", &name, "--quiet"]);
     fails(&said, 1, &["steps.jsonl:1: this line is not a step of this search", "Begin a new search"]);
     assert!(!said.err.contains("to continue"), "{}", said.err);

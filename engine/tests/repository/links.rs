@@ -42,7 +42,7 @@ fn every_link_leads_to_a_file_and_its_heading() {
 #[test]
 fn every_path_that_a_file_names_exists() {
     let mut missing = Vec::new();
-    for (path, text) in tracked().iter().filter(|(path, _)| !path.starts_with("engine/tests/data/released/")) {
+    for (path, text) in tracked().iter().filter(|(path, _)| !path.starts_with("engine/tests/data/stored/")) {
         for word in text.split(|c: char| !c.is_alphanumeric() && !"/._-".contains(c)) {
             let word = word.trim_start_matches(['.', '/']).trim_end_matches('.');
             let is_ours = ["docs/", "scripts/", "engine/", "adapters/"].iter().any(|folder| word.starts_with(folder));

@@ -8,6 +8,6 @@ mod layers;
 mod links;
 mod manual;
 mod packages;
-mod released;
+mod stored;
 mod tidy;
 mod tutorial;

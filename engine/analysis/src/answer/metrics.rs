@@ -134,7 +134,7 @@ impl Layout<'_> {
         let differs = |axis| points.iter().any(|point| point.axis(axis) != points[0].axis(axis));
         match self.family.trade_off() {
             Some(trade_off) if figure.unit_axis.is_some_and(differs) => {
-                // Older runs have no other time.
+                // A run that did not measure the time still has that of its rounds.
                 let time = Figure::known(trade_off.time);
                 if points.iter().any(|point| point.estimate(time).is_some()) {
                     time

@@ -80,7 +80,7 @@ impl Disturbance {
         let [base, new] = pair.values(design, &|line| kind.of(line));
         let sides = match (mean(&base), mean(&new)) {
             (Some(base), Some(new)) => [base, new],
-            // An older version may record no shares on one side, while the other side shows a disturbance.
+            // One side may show a disturbance, although the other has measured no shares.
             (base, new) if kind != DisturbanceKind::CoreDistance => [base.unwrap_or(0.0), new.unwrap_or(0.0)],
             _ => return None,
         };

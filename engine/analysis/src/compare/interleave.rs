@@ -21,7 +21,7 @@ use quorumbench_harness::bundled;
 use quorumbench_harness::figures::void;
 use quorumbench_harness::host::{MEASURED_COMMIT, measured_commit};
 use quorumbench_harness::remote::passed_to_children;
-use quorumbench_harness::results::{Ending, StoredRun, shared_unasked};
+use quorumbench_harness::results::{Ending, StoredRun};
 use quorumbench_harness::runner::observer::is_same_cause;
 use quorumbench_harness::spec::{
     Point, Spec, is_of_question, is_of_repetitions, sets_auto_load, without_auto_load, without_question,
@@ -302,7 +302,9 @@ fn measure_once(
 
 /// Returns true if the nodes of a stored run shared threads without being asked to.
 fn shared_threads(run: &Path) -> bool {
-    StoredRun::read(run).is_ok_and(|run| run.points.values().flatten().any(shared_unasked))
+    let Ok(run) = StoredRun::read(run) else { return false };
+    let has_key = run.manifest["spec"]["cluster"].get("threads").is_some();
+    !has_key && run.points.values().flatten().any(|line| line["axes"]["threads"] == "shared")
 }
 
 /// Copy of a program, made when the measurement begins, so that a rebuild does not affect it.

@@ -21,7 +21,7 @@ use crate::lists::{grouped, median};
 
 /// The ratio up to which trials count as equally long.
 const MAX_LENGTH_RATIO: f64 = 1.03;
-/// The bytes of a trial, which older runs have too.
+/// The bytes of a trial, which stand in where a run did not measure the cost of a trade-off.
 const SENT_BYTES: &str = "sent-bytes";
 
 /// Repetitions of a point in both runs.

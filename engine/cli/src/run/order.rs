@@ -16,7 +16,7 @@ use serde_json::{Map, Value as Json};
 use super::commands::is_virtual;
 use quorumbench_analysis::amount;
 
-/// Key of a manifest whose points in virtual time share their seeds. Older runs are resumed with a seed for each point.
+/// Key of a manifest whose points in virtual time share their seeds. Otherwise each point has its own.
 pub(super) const SHARED_SEEDS: &str = "shared_seeds";
 
 /// Key of a manifest whose simulated trials have seeds that do not depend on the order of a config's lists.

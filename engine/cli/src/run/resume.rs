@@ -84,7 +84,7 @@ impl StoppedRun {
         if self.manifest["state"] != "complete" {
             return Ok(None);
         }
-        let restored = self.restore(read_lines(&self.dir.join("points.jsonl"))?.lines)?;
+        let restored = self.restore(read_lines(&self.dir.join("points.jsonl"), &self.manifest)?.lines)?;
         let doubts = doubts(&findings_of(&self.manifest), &self.spec.points());
         Ok(restored.plan.is_empty().then_some(Finished { doubts, ..restored.finished }))
     }
@@ -125,7 +125,7 @@ impl StoppedRun {
             spec: &self.spec,
             config: Path::new(self.manifest["config"].as_str().unwrap_or_default()),
             out: self.dir.parent().unwrap_or(Path::new("")),
-            check: is_checked(&self.manifest, &command_line),
+            check: self.manifest["check"] == true,
             command_line,
         };
         observer.found(&watch.lines(&points));
@@ -180,24 +180,9 @@ struct Restored {
     references: References,
 }
 
-/// Returns the indices of the points that `--point` chose. Older manifests have them only in the command line.
+/// Returns the indices of the points that `--point` chose.
 fn chosen(manifest: &Json) -> Option<Vec<usize>> {
-    let numbers = manifest.get("points").map_or_else(|| typed_points(manifest), |points| Vec::deserialize(points).ok());
-    let places = numbers?.iter().filter_map(|number: &usize| number.checked_sub(1)).collect::<Vec<_>>();
+    let numbers = Vec::<usize>::deserialize(&manifest["points"]).ok()?;
+    let places = numbers.iter().filter_map(|number| number.checked_sub(1)).collect::<Vec<_>>();
     (!places.is_empty()).then_some(places)
-}
-
-/// Returns the numbers after each `--point` of the command line.
-fn typed_points(manifest: &Json) -> Option<Vec<usize>> {
-    let words = Vec::<String>::deserialize(&manifest["command_line"]).ok()?;
-    let number = |(at, word): (usize, &String)| match word.strip_prefix("--point")? {
-        "" => words.get(at + 1)?.parse().ok(),
-        value => value.strip_prefix('=')?.parse().ok(),
-    };
-    Some(words.iter().enumerate().filter_map(number).collect())
-}
-
-/// Returns true if each point is to be verified. Older manifests have this only in the command line.
-fn is_checked(manifest: &Json, command_line: &[String]) -> bool {
-    manifest["check"].as_bool().unwrap_or_else(|| command_line.iter().any(|word| word == "--check"))
 }

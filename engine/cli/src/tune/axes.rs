@@ -1,37 +1,39 @@
 //! The values with which the search of each key begins, and the current one among them.
 
+use quorumbench_harness::sorting::SharedSort;
 use quorumbench_harness::spec::{Key, Kind, Spec, Value, sets_key};
 
 use super::grid::grid;
+use quorumbench_analysis::amount;
 
 /// Most combinations in a search for the lowest value of a key.
 pub(super) const MAX_ORDERED: usize = 4096;
 /// Highest value of that key that is tried, unless the config has a higher one.
 const MAX_LOWERED: u64 = 32;
 
-/// Returns the default of a key if it is tried, and the values to try: those that the config lists, or a grid around its single value.
-/// `own` is its default without a config. A key that `is_lowered` gets every whole number.
-pub(super) fn axis(
+/// Returns the values to try for a key with the single value `usual`. A key that `is_lowered` gets every whole number.
+pub(super) fn values_around(
     key: &'static Key,
-    own: Option<Value>,
+    usual: &Value,
     spec: &Spec,
     is_lowered: bool,
-) -> Result<(Option<Value>, Vec<Value>), String> {
-    let listed = spec.values(key);
-    if let ([only], false) = (listed, spec.is_list(key)) {
-        let usual = own.filter(|_| key.default_value().as_ref() == Some(only)).unwrap_or_else(|| only.clone());
-        let grid = match key.kind {
-            Kind::Count { min, max } if is_lowered => {
-                let own = if let Value::Count(own) = usual { own } else { min };
-                (min.max(own.min(1))..=max.min(own.max(MAX_LOWERED))).take(MAX_ORDERED + 1).map(Value::Count).collect()
-            }
-            Kind::Quorum { .. } => quorum_sizes(&usual, spec.points()[0].voters() as u64),
-            _ => grid(key, &usual).map_err(|why| format!("{key} {why}"))?,
-        };
-        return Ok((Some(usual), grid));
-    }
-    // Without its list, the key would have its own default.
-    Ok((own.filter(|value| listed.contains(value)), listed.to_vec()))
+) -> Result<Vec<Value>, String> {
+    Ok(match key.kind {
+        Kind::Count { min, max } if is_lowered => {
+            let own = if let Value::Count(own) = *usual { own } else { min };
+            (min.max(own.min(1))..=max.min(own.max(MAX_LOWERED))).take(MAX_ORDERED + 1).map(Value::Count).collect()
+        }
+        Kind::Quorum { .. } => quorum_sizes(usual, spec.points()[0].voters() as u64),
+        _ => grid(key, usual).map_err(|why| format!("{key} {why}"))?,
+    })
+}
+
+/// Returns the listed values and the `usual` one, sorted, because each run's seed depends on its place in the search.
+pub(super) fn sorted_list(listed: &[Value], usual: Option<&Value>) -> Vec<Value> {
+    let mut values = listed.to_vec();
+    values.extend(usual.filter(|usual| !listed.contains(usual)).cloned());
+    values.shared_sort_by_cached_key(|value| (amount(&value.to_string()).map(f64::to_bits), value.to_string()));
+    values
 }
 
 /// Returns the single value that the config or an earlier override gives a key which has a list.

@@ -26,11 +26,11 @@ use super::measured::{Measured, Progress, Runner, TrialError, line};
 use super::objective::Aim;
 use super::page::Searched;
 use super::remarks::Remarks;
-use super::request::Request;
+use super::request::{Request, VERSION};
 use super::search::{Neighbours, Strategy, Workers, search_for};
 use super::sizes::{self, SizeOutcome};
 use super::space::{Space, fair_cost};
-use super::{Plan, TuneOutcome, findings, text};
+use super::{Plan, TuneOutcome, findings, migrate, text};
 use crate::run::check;
 use crate::run::cli::check_origin;
 use crate::run::hosts::{HostsArgs, settle_tcp};
@@ -235,6 +235,7 @@ impl TuneArgs {
     ) -> Result<Option<Stop>, CommandError> {
         let (space, plan) = request.prepare()?;
         let _lock = folder.lock()?;
+        folder.describe(&space, &plan);
         folder.write("running")?;
         let (outcome, remarks) = match self.search(&space, &plan, request, folder, interrupted) {
             Ok(found) => found,
@@ -295,6 +296,7 @@ impl TuneArgs {
         let (goal, lowered) =
             if let Aim::Goal(goal) = aim { (goal, None) } else { (aim.kind(&spec()?), Some(aim.to_string())) };
         let request = Request {
+            version: VERSION,
             config: config.clone(),
             config_text,
             overrides,
@@ -303,14 +305,7 @@ impl TuneArgs {
             slo: slo.unwrap_or_default(),
             tolerance: self.tolerance,
             accept_send_lag: self.accept_send_lag,
-            has_lowest_rate: true,
-            has_auto_window: true,
-            counts_last: true,
-            knows_trade_offs: true,
-            knows_update_rate: true,
-            knows_batch_limits: true,
-            sorts_lists: true,
-            explores: true,
+            second: None,
             systems: self.systems.files().into_iter().insert_all(),
         };
         Ok((request, None))
@@ -337,10 +332,10 @@ impl TuneArgs {
         let measure = &|trial: &_, stop: &_| runner.run_ahead(trial, stop);
         let workers = Workers { threads: space.threads(), interrupted, measure };
         let neighbours: &Neighbours<'_> = &|best, tried| space.neighbours(best, tried);
-        let is_virtual = request.explores && space.spec.points().iter().all(is_virtual);
+        let is_virtual = space.spec.points().iter().all(is_virtual);
         let strategy = Strategy {
             is_virtual,
-            neighbours: request.explores.then_some(neighbours),
+            neighbours: Some(neighbours),
             workers: (is_virtual && workers.threads > 1).then_some(workers),
         };
         // A search that was killed may have left some.
@@ -348,7 +343,7 @@ impl TuneArgs {
         let outcome = search_for(space.objective, plan, strategy, &mut journal);
         runner.remove_runs_ahead();
         let outcome = outcome?;
-        let remarks = Remarks::of(&outcome, space.objective, &plan.slo, journal.steps(), dir);
+        let remarks = Remarks::of(&outcome, space.objective, &plan.slo, &journal.asked_steps(), dir);
         Ok((outcome, remarks))
     }
 
@@ -357,8 +352,9 @@ impl TuneArgs {
         let Folder { path, document, store_error, .. } = folder;
         let sizes = folder.size_outcomes(request)?;
         let (text, verdict) = if sizes.is_empty() {
-            let (space, plan) = request.prepare()?;
+            let (space, mut plan) = request.prepare()?;
             let outcome = folder.read(&document["outcome"])?;
+            plan.take_default_of(&outcome);
             let remarks = Remarks::stored(document);
             (text::outcome(&outcome, &remarks, &space, &plan, path), remarks.verdict(&outcome))
         } else {
@@ -396,8 +392,8 @@ impl TuneArgs {
         if let Some(error) = &folder.store_error {
             say(error);
         }
-        // A journal that differs from the search would differ again after a resume.
-        if !matches!(error, JournalError::Differs { .. }) {
+        // A damaged journal would stop a resumed search too.
+        if !matches!(error, JournalError::Damaged { .. }) {
             note(&format!(
                 "finished runs are kept; to continue: {} tune --resume {}{}",
                 program::command(),
@@ -433,11 +429,6 @@ impl Folder {
 
     fn new(path: PathBuf, request: &Request, space: &Space, plan: &Plan) -> Self {
         let (name, started) = (space.spec.name(), SystemTime::now());
-        let axes: serde_json::Map<_, _> = space
-            .axes
-            .iter()
-            .map(|(key, values)| (key.full(), values.iter().map(Value::to_json).collect()))
-            .insert_all();
         let document = json!({
             "schema": TUNE_SCHEMA,
             "name": name,
@@ -445,13 +436,20 @@ impl Folder {
             "command_line": typed(),
             "started": humantime::format_rfc3339_seconds(started).to_string(),
             "request": request,
-            "axes": axes,
-            "combinations": space.combinations,
-            "candidates": plan.candidates.len(),
-            "default": plan.default,
             "host": described(&space.spec.points()),
         });
-        Self::of(path, document)
+        let mut folder = Self::of(path, document);
+        folder.describe(space, plan);
+        folder
+    }
+
+    /// Records what the search tries. The program that resumes it may try other values than the one that began it.
+    fn describe(&mut self, space: &Space, plan: &Plan) {
+        let axes = space.axes.iter().map(|(key, values)| (key.full(), values.iter().map(Value::to_json).collect()));
+        self.document["axes"] = Json::Object(axes.insert_all());
+        self.document["combinations"] = json!(space.combinations);
+        self.document["candidates"] = json!(plan.candidates.len());
+        self.document["default"] = json!(plan.default);
     }
 
     fn is_complete(&self) -> bool {
@@ -472,14 +470,11 @@ impl Folder {
     fn size_outcomes(&self, request: &Request) -> Result<Vec<SizeOutcome>, CommandError> {
         let mut sizes = Vec::new();
         for (index, (nodes, request)) in request.by_size()?.into_iter().enumerate() {
-            let (space, plan) = request.prepare()?;
-            sizes.push(SizeOutcome {
-                nodes,
-                space,
-                plan,
-                outcome: self.read(&self.document["searches"][index]["outcome"])?,
-                remarks: Remarks::stored(&self.document["searches"][index]),
-            });
+            let (space, mut plan) = request.prepare()?;
+            let stored = &self.document["searches"][index];
+            let outcome = self.read(&stored["outcome"])?;
+            plan.take_default_of(&outcome);
+            sizes.push(SizeOutcome { nodes, space, plan, outcome, remarks: Remarks::stored(stored) });
         }
         Ok(sizes)
     }
@@ -525,14 +520,15 @@ fn resumed(dir: &Path) -> Result<(Request, Json), CommandError> {
         CommandError::usage(format!("{}: {why}; give --resume the folder that `quorumbench tune` made", path.display()))
     };
     let text = MAX_RECORD.read_to_string(&path).map_err(|error| wrong(format!("cannot read it: {error}")))?;
-    let document: Json = serde_json::from_str(&text).map_err(|error| wrong(format!("invalid JSON: {error}")))?;
+    let mut document: Json = serde_json::from_str(&text).map_err(|error| wrong(format!("invalid JSON: {error}")))?;
     if document["schema"] != TUNE_SCHEMA {
         return Err(wrong(format!(
             "its schema is {}, but this program reads schema {TUNE_SCHEMA}",
             document["schema"]
         )));
     }
-    let request = Request::deserialize(&document["request"]).map_err(|error| wrong(error.to_string()))?;
+    let request = migrate::request(&document["request"]).map_err(|error| wrong(error.to_string()))?;
+    document["request"] = json!(request);
     Ok((request, document))
 }
 
@@ -553,11 +549,14 @@ fn page(dir: &Path) -> Result<Report, CommandError> {
         )));
     }
     let space = &request.space()?;
-    let plan = &space.plan(request.slo()?, request.tolerance);
+    let plan = &mut space.plan(request.slo()?, request.tolerance);
     let path = dir.join(STEPS);
     let steps =
         &read_steps(&path).map_err(|error| CommandError::failed(format!("cannot read {}: {error}", path.display())))?;
     let outcome = TuneOutcome::deserialize(&document["outcome"]).ok();
+    if let Some(outcome) = &outcome {
+        plan.take_default_of(outcome);
+    }
     Ok(Searched { space, plan, steps, outcome: outcome.as_ref(), remarks: &Remarks::stored(&document) }.report())
 }
 

@@ -246,7 +246,7 @@ fn against_the_default(search: &mut Search<'_>, contenders: &mut [Contender]) ->
     let mut is_beyond = search.is_virtual();
     for ((index, level), judged) in challengers.iter().zip(judged) {
         let mut versus = Versus::of(difference(plan, search.objective, [&base, level]), judged.p, search.objective);
-        // The rank test decides on further runs, because the journal of an older search has just those.
+        // Further runs are spent only on a challenger that the rank test finds faster.
         let is_faster = search.objective.is_rate() && judged.verdict == compare::ComparisonVerdict::Better;
         if let (true, false, Some(rate)) = (is_faster, is_beyond, level.rate) {
             let tried = try_default(search, &contenders[default].settings, rate)?;

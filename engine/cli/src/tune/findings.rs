@@ -290,21 +290,7 @@ mod tests {
                 "name = 'x'\ntune = ['batch.window']\n[cluster]\ntransport = '{transport}'\n[batch]\nwindow = [1, 2]"
             );
             relief_of_clients(
-                &Space::new(
-                    &config,
-                    "x.toml",
-                    &[],
-                    Aim::Goal(Goal::MaxThroughput),
-                    crate::tune::space::SpaceRules {
-                        has_auto_window: true,
-                        knows_trade_offs: true,
-                        knows_update_rate: true,
-                        knows_batch_limits: true,
-                        sorts_lists: true,
-                        explores: true,
-                    },
-                )
-                .expect("a space"),
+                &Space::new(&config, "x.toml", &[], Aim::Goal(Goal::MaxThroughput), None).expect("a space"),
             )
         };
         assert!(relief("mem").contains("cluster.pin"));

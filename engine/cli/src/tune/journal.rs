@@ -49,7 +49,7 @@ fn parse(line: &[u8]) -> io::Result<Step> {
 }
 
 /// A bench that records its results. After an interruption, trials that it has already measured are answered from the
-/// record.
+/// record, in whatever order the search asks for them. Each step answers once, so a repeated trial is a run of its own.
 #[derive(Debug)]
 pub struct Journal<'a, B> {
     bench: B,
@@ -57,8 +57,10 @@ pub struct Journal<'a, B> {
     path: PathBuf,
     file: File,
     steps: Vec<Step>,
-    /// Index of the next step.
-    next: usize,
+    /// Indices of the steps that the search has not asked for.
+    unasked: Vec<usize>,
+    /// Indices of the others, in the order of the search.
+    asked: Vec<usize>,
 }
 
 /// Error that stops a search.
@@ -69,8 +71,8 @@ pub enum JournalError<E> {
     Bench(E),
     /// The journal could not be read or written.
     File { path: PathBuf, source: io::Error },
-    /// The journal belongs to another search, from this line on (counted from 1).
-    Differs { path: PathBuf, line: usize },
+    /// A line is no step, or has the number of another. Lines count from 1.
+    Damaged { path: PathBuf, line: usize },
 }
 
 impl<E: std::fmt::Display> std::fmt::Display for JournalError<E> {
@@ -78,7 +80,7 @@ impl<E: std::fmt::Display> std::fmt::Display for JournalError<E> {
         match self {
             Self::Bench(error) => error.fmt(f),
             Self::File { path, source } => write!(f, "{}: {source}", path.display()),
-            Self::Differs { path, line } => write!(
+            Self::Damaged { path, line } => write!(
                 f,
                 "{}:{line}: this line is not a step of this search, so the search cannot resume: was it edited? Begin \
                  a new search",
@@ -107,16 +109,22 @@ impl<'a, B: Bench> Journal<'a, B> {
                 break;
             }
             let step = parse(&line).ok().filter(|step| step.step == index);
-            steps.push(step.ok_or_else(|| JournalError::Differs { path: path.to_owned(), line: index + 1 })?);
+            steps.push(step.ok_or_else(|| JournalError::Damaged { path: path.to_owned(), line: index + 1 })?);
             whole += line.len() as u64;
         }
         file.set_len(whole).map_err(failed)?;
-        Ok(Self { bench, slo, path: path.to_owned(), file, steps, next: 0 })
+        let unasked = (0..steps.len()).collect();
+        Ok(Self { bench, slo, path: path.to_owned(), file, steps, unasked, asked: Vec::new() })
     }
 
     /// Returns the steps so far.
     pub fn steps(&self) -> &[Step] {
         &self.steps
+    }
+
+    /// Returns the steps that the search has asked for. Others stay in the file, but are no evidence for its outcome.
+    pub fn asked_steps(&self) -> Vec<Step> {
+        self.asked.iter().map(|&index| self.steps[index].clone()).collect()
     }
 
     /// Returns the bench that measures new trials.
@@ -137,16 +145,17 @@ impl<B: Bench> Bench for Journal<'_, B> {
     type Error = JournalError<B::Error>;
 
     fn measure(&mut self, trial: &TuneTrial) -> Result<Observation, Self::Error> {
-        let index = self.next;
-        self.next += 1;
-        if let Some(step) = self.steps.get(index) {
-            let differs = || JournalError::Differs { path: self.path.clone(), line: index + 1 };
-            return (step.trial == *trial).then(|| step.seen.clone()).ok_or_else(differs);
+        if let Some(place) = self.unasked.iter().position(|&index| self.steps[index].trial == *trial) {
+            let index = self.unasked.remove(place);
+            self.asked.push(index);
+            return Ok(self.steps[index].seen.clone());
         }
+        let index = self.steps.len();
         let seen = self.bench.measure(trial).map_err(JournalError::Bench)?;
         let step = Step::new(index, trial, &seen, self.slo);
         self.keep(&step).map_err(|source| JournalError::File { path: self.path.clone(), source })?;
         self.steps.push(step);
+        self.asked.push(index);
         Ok(seen)
     }
 }

@@ -10,7 +10,7 @@
 //! the rule of a run's answer. A plan whose default is no candidate gets the best finalist.
 //!
 //! The search measures through a [`Bench`], and is deterministic given the bench's answers. An interrupted search resumes by
-//! asking the same questions again, which a [`Journal`] answers.
+//! asking the same questions again, which a [`Journal`] answers by trial.
 //!
 //! ```
 //! use std::convert::Infallible;
@@ -54,6 +54,7 @@ mod grid;
 mod halving;
 mod journal;
 mod measured;
+mod migrate;
 mod objective;
 mod outcome;
 mod page;

@@ -1,4 +1,4 @@
-//! The figure that a search optimises: that of a released [`Goal`], or the lowest value of a metric or a key.
+//! The figure that a search optimises: that of a [`Goal`], or the lowest value of a metric or a key.
 
 use std::fmt;
 
@@ -42,7 +42,7 @@ impl Aim {
         }
     }
 
-    /// Returns the released goal for the same kind of run: commands, or trials.
+    /// Returns the goal for the same kind of run: commands, or trials.
     pub(super) fn kind(self, spec: &Spec) -> Goal {
         let has_commands = match self {
             Self::Goal(goal) => return goal,

@@ -73,9 +73,7 @@ impl Searched<'_> {
             () if self.outcome.and_then(TuneOutcome::recommended).is_some_and(|best| best.settings == *settings) => {
                 format!("{} (recommended)", settings.text())
             }
-            () if self.plan.has_default() && *settings == self.plan.default => {
-                format!("{} (current)", settings.text()).trim_start().into()
-            }
+            () if *settings == self.plan.default => format!("{} (current)", settings.text()).trim_start().into(),
             () => settings.text(),
         }
     }

@@ -3,54 +3,38 @@
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
+use quorumbench_harness::figures::Figure;
 use quorumbench_harness::spec::keys::NODES;
 use quorumbench_harness::spec::{DescriptionFile, Spec};
 use quorumbench_harness::text::console::CommandError;
 use serde::{Deserialize, Serialize};
 
 use super::objective::Aim;
-use super::space::{Space, SpaceRules};
+use super::slo::OWN_NAMES;
+use super::space::Space;
 use super::{Goal, Plan, Slo, sizes};
+
+/// The form of a request that this program writes. Others pass through `migrate`.
+pub(super) const VERSION: u64 = 2;
 
 /// Request of a search: everything that is needed to resume it.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-#[expect(clippy::struct_excessive_bools, reason = "each is a field of a stored file")]
 pub(super) struct Request {
+    pub(super) version: u64,
     pub(super) config: PathBuf,
     pub(super) config_text: String,
     pub(super) overrides: Vec<String>,
-    /// The goal, or the released one for the same kind of run.
+    /// The goal; with `lowered`, the one for the same kind of run.
     pub(super) goal: Goal,
-    /// A goal that is not released, such as `min-p99`.
+    /// A goal that lowers a metric or a key, such as `min-p99`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) lowered: Option<String>,
     pub(super) slo: String,
     pub(super) tolerance: f64,
     pub(super) accept_send_lag: bool,
-    /// Absent in searches of older versions, which tried any rate, and must do so again when they resume.
-    #[serde(default)]
-    pub(super) has_lowest_rate: bool,
-    /// Absent in searches of older versions, whose default was a window of 32.
-    #[serde(default)]
-    pub(super) has_auto_window: bool,
-    /// Absent in searches of older versions, which lowered the rate for a limit on instructions.
-    #[serde(default)]
-    pub(super) counts_last: bool,
-    /// Absent in searches of older versions, which knew neither the time nor the bandwidth of gossip.
-    #[serde(default)]
-    pub(super) knows_trade_offs: bool,
-    /// Absent in searches of older versions, which knew the bandwidth of gossip only while an update spreads.
-    #[serde(default)]
-    pub(super) knows_update_rate: bool,
-    /// Absent in searches of older versions, which tried candidates that the second limit of a batch made equal.
-    #[serde(default)]
-    pub(super) knows_batch_limits: bool,
-    /// Absent in searches of older versions, which took the first value of a list for the default.
-    #[serde(default)]
-    pub(super) sorts_lists: bool,
-    /// Absent in searches of older versions, which tried only a grid around the config's values, one run after another.
-    #[serde(default)]
-    pub(super) explores: bool,
+    /// The metric that is weighed against the goal; absent where the search chooses it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) second: Option<String>,
     /// The descriptions of `--system`, by the names of their systems.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub(super) systems: BTreeMap<String, DescriptionFile>,
@@ -59,17 +43,10 @@ pub(super) struct Request {
 impl Request {
     pub(super) fn space(&self) -> Result<Space, CommandError> {
         let file = self.config.display().to_string();
-        let rules = SpaceRules {
-            has_auto_window: self.has_auto_window,
-            knows_trade_offs: self.knows_trade_offs,
-            knows_update_rate: self.knows_update_rate,
-            knows_batch_limits: self.knows_batch_limits,
-            sorts_lists: self.sorts_lists,
-            explores: self.explores,
-        };
+        let second = self.second.as_deref().and_then(observed_name);
         let aim = self.lowered.as_deref().map_or(Ok(Aim::Goal(self.goal)), Aim::parse).map_err(CommandError::usage)?;
         let mut space =
-            Space::new(&self.config_text, &file, &self.overrides, aim, rules).map_err(CommandError::usage)?;
+            Space::new(&self.config_text, &file, &self.overrides, aim, second).map_err(CommandError::usage)?;
         space.objective.weigh_against(&self.slo()?);
         Ok(space)
     }
@@ -103,8 +80,12 @@ impl Request {
         } else {
             Slo::parse(&self.slo, self.goal).map_err(CommandError::usage)?
         };
-        let mut slo = slo.accepting_send_lag(self.accept_send_lag);
-        slo.counts_last = self.counts_last;
-        Ok(if self.has_lowest_rate { slo } else { slo.at_any_rate() })
+        Ok(slo.accepting_send_lag(self.accept_send_lag))
     }
+}
+
+/// Returns the name under which a step has a metric; `None` for an unknown one.
+fn observed_name(name: &str) -> Option<&'static str> {
+    let own = OWN_NAMES.into_iter().map(|(own, _)| own).find(|own| *own == name);
+    own.or_else(|| Some(Figure::named(name)?.name))
 }

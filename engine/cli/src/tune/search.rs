@@ -40,6 +40,13 @@ impl Plan {
         self.candidates.contains(&self.default)
     }
 
+    /// Takes the default from a stored outcome, since a key's default may have changed after the search.
+    pub(super) fn take_default_of(&mut self, outcome: &TuneOutcome) {
+        if let Some(default) = outcome.contenders.iter().find(|each| each.is_default) {
+            self.default = default.settings.clone();
+        }
+    }
+
     /// Returns the gain that is too small to matter. The values of a key are exact.
     pub(super) const fn least_gain(&self, objective: Objective) -> f64 {
         if matches!(objective.aim, Aim::Key(_)) { 0.0 } else { self.tolerance }

@@ -48,18 +48,12 @@ impl fmt::Display for Goal {
 
 /// Conditions that all have to hold.
 #[derive(Clone, Debug, PartialEq)]
-#[expect(clippy::struct_excessive_bools, reason = "they are independent")]
 pub struct Slo {
     conditions: Vec<Condition>,
     text: String,
     accepts_send_lag: bool,
-    /// Set if rates are not tried at which a run has too few commands for a percentile.
-    needs_samples: bool,
     /// Set if runs cannot be shortened, because their faults would not fit.
     pub(super) needs_whole_runs: bool,
-    /// Set if a count of instructions is limited only at the highest rate that keeps the other limits: it does not fall with the
-    /// rate.
-    pub(super) counts_last: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -124,14 +118,7 @@ impl Slo {
 
     /// Creates an SLO that any run holds if it carries its load.
     pub(super) const fn without_limits() -> Self {
-        Self {
-            conditions: Vec::new(),
-            text: String::new(),
-            accepts_send_lag: false,
-            needs_samples: true,
-            needs_whole_runs: false,
-            counts_last: true,
-        }
+        Self { conditions: Vec::new(), text: String::new(), accepts_send_lag: false, needs_whole_runs: false }
     }
 
     /// Returns words such as ` under p99<5ms`, or none without limits.
@@ -142,7 +129,7 @@ impl Slo {
     /// Returns true if a run holds the SLO apart from limits that a lower rate does not help to keep.
     pub(super) fn allows_rate_of(&self, seen: &Observation) -> bool {
         let mut others = self.clone();
-        others.conditions.retain(|condition| !(self.counts_last && condition.limit.figure.is_counted()));
+        others.conditions.retain(|condition| !condition.limit.figure.is_counted());
         others.verdict(seen) == SloVerdict::Held
     }
 
@@ -176,16 +163,12 @@ impl Slo {
         }
     }
 
-    /// Lets a search go down to any rate, as one did that an older version began.
-    pub(super) fn at_any_rate(self) -> Self {
-        Self { needs_samples: false, ..self }
-    }
-
     /// Returns the highest percentile among the conditions, and the commands that a run needs for one to lie beyond it.
     pub(super) fn fewest_commands(&self) -> Option<(&'static str, f64)> {
-        let figures = self.conditions.iter().map(|condition| condition.limit.figure).filter(|_| self.needs_samples);
-        let (name, quantile) =
-            figures.filter_map(|figure| Some((figure.name, figure.quantile()?))).max_by(|a, b| a.1.total_cmp(&b.1))?;
+        let (name, quantile) = self
+            .figures()
+            .filter_map(|figure| Some((figure.name, figure.quantile()?)))
+            .max_by(|a, b| a.1.total_cmp(&b.1))?;
         Some((name, (1.0 / (1.0 - quantile)).round()))
     }
 

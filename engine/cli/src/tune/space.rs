@@ -4,13 +4,12 @@ use std::error::Error;
 use std::time::Duration;
 
 use quorumbench_harness::figures::{Figure, RESULT_KINDS, ResultKind, Scale, TradeOff, less};
-use quorumbench_harness::sorting::SharedSort;
 use quorumbench_harness::spec::keys::{CLIENTS, COMMANDS, RATE, WINDOW};
 use quorumbench_harness::spec::{
     Arrival, FaultName, Key, Kind, Point, Spec, SpecError, Value, duration_text, protocols_with_trials,
 };
 
-use super::axes::{MAX_ORDERED, axis, thin, value_before_list};
+use super::axes::{MAX_ORDERED, sorted_list, thin, value_before_list, values_around};
 use super::caps::BatchLimits;
 use super::grid::{fine_grid, is_explorable, neighbours, with_default_grid};
 use super::objective::{Aim, Objective};
@@ -18,7 +17,6 @@ use super::slo::Slo;
 use super::{Goal, Plan, SearchPhase, Settings, TrialLoad, TuneTrial};
 use crate::run::ahead::threads_for;
 use crate::run::is_virtual;
-use quorumbench_analysis::amount;
 use quorumbench_analysis::conditions::Conditions;
 use quorumbench_analysis::limits::check_needs;
 use quorumbench_analysis::lists::grouped;
@@ -45,22 +43,6 @@ pub(super) struct Space {
     pub(super) batch_limits: Option<BatchLimits>,
 }
 
-/// The rules that searches of older versions lacked, and must lack again when they resume.
-#[derive(Clone, Copy, Debug)]
-#[expect(clippy::struct_excessive_bools, reason = "each is a field of a stored file")]
-pub(super) struct SpaceRules {
-    /// False for a default window of 32.
-    pub(super) has_auto_window: bool,
-    pub(super) knows_trade_offs: bool,
-    /// False if a time is weighed against the cost while an update spreads.
-    pub(super) knows_update_rate: bool,
-    pub(super) knows_batch_limits: bool,
-    /// False if lists keep their order, and the first value stands in for a default that is not listed.
-    pub(super) sorts_lists: bool,
-    /// False if only a grid around the config's value is tried, and a key's default counts as current wherever it is listed.
-    pub(super) explores: bool,
-}
-
 /// Most combinations to try. In a larger grid, the longest axes are thinned out.
 const MAX_CANDIDATES: usize = 64;
 /// The same for simulated trials that trade time for bandwidth.
@@ -73,13 +55,14 @@ const LINGER: &str = "batch.linger";
 const DRIVEN: [&str; 3] = ["arrival", "rate", "outstanding"];
 
 impl Space {
-    /// Fails with a message for the user if the config is invalid, or cannot be tuned.
+    /// Fails with a message for the user if the config is invalid, or cannot be tuned. `second` names the figure to
+    /// weigh against the aim, in place of the one that the config implies.
     pub(super) fn new(
         text: &str,
         file: &str,
         overrides: &[String],
         aim: Aim,
-        rules: SpaceRules,
+        second: Option<&'static str>,
     ) -> Result<Self, Box<dyn Error>> {
         let spec = Spec::parse(text, file, overrides)?;
         let mut tuned = spec.tuned();
@@ -88,40 +71,37 @@ impl Space {
         if !tuned.iter().any(|key| is_lowered(key)) {
             tuned.extend(lowered);
         }
-        let trade_off = if rules.knows_trade_offs { kind_of(&spec).trade_off() } else { None };
+        let trade_off = kind_of(&spec).trade_off();
         let traded = if let (Some(trade_off), Aim::Metric(_)) = (trade_off, aim) { trade_off.axes } else { &[] };
         if tuned.is_empty() {
             tuned.extend(Spec::keys().iter().filter(|key| traded.contains(&key.coordinate) && spec.uses(key)));
         }
         check(&spec, &tuned, overrides, aim)?;
-        let second =
-            trade_off.map(|trade_off| second_figure(trade_off, &spec, &tuned, aim, rules)).transpose()?.flatten();
+        let second = match (second, trade_off) {
+            (None, Some(trade_off)) => second_figure(trade_off, &spec, &tuned, aim)?,
+            _ => second,
+        };
         let objective = Objective { aim, rate: own_rate(&spec, aim)?, second };
         let is_fine = !traded.is_empty() && spec.points().iter().all(Point::is_simulated);
-        let usual_window = Value::Count(if rules.has_auto_window { 0 } else { 32 });
         let mut axes = Vec::new();
         let mut explored = Vec::new();
         let mut default = Settings::default();
         let mut has_default = true;
         for key in tuned {
-            let own =
-                if key.coordinate == WINDOW.coordinate { Some(usual_window.clone()) } else { key.default_value() };
-            let (mut usual, mut values) = axis(key, own, &spec, is_lowered(key))?;
-            if rules.explores && spec.is_list(key) {
-                usual = value_before_list(key, text, file, overrides);
-                values.extend(usual.clone().filter(|usual| !values.contains(usual)));
-            } else if rules.explores && lowered.is_none() && is_explorable(key) {
-                values = with_default_grid(key, values);
-                explored.push(key);
-            }
-            if rules.sorts_lists && spec.is_list(key) {
-                // Each run's seed depends on its place in the search.
-                values.shared_sort_by_cached_key(|value| {
-                    (amount(&value.to_string()).map(f64::to_bits), value.to_string())
-                });
+            let (usual, mut values) = if spec.is_list(key) {
+                let usual = value_before_list(key, text, file, overrides);
+                let values = sorted_list(spec.values(key), usual.as_ref());
                 has_default &= usual.is_some() || values.len() == 1;
-            }
-            let usual = usual.unwrap_or_else(|| values[0].clone());
+                (usual.unwrap_or_else(|| values[0].clone()), values)
+            } else {
+                let usual = spec.values(key)[0].clone();
+                let mut values = values_around(key, &usual, &spec, is_lowered(key))?;
+                if lowered.is_none() && is_explorable(key) {
+                    values = with_default_grid(key, values);
+                    explored.push(key);
+                }
+                (usual, values)
+            };
             if is_fine && traded.contains(&key.coordinate) && !spec.is_list(key) {
                 values = fine_grid(&usual).unwrap_or(values);
             }
@@ -157,7 +137,7 @@ impl Space {
             return Err(format!("{LINGER} {why}").into());
         }
         // Dropping equal candidates keeps the default. A search for a key's lowest value needs the lowest, so it drops none.
-        if rules.knows_batch_limits && lowered.is_none() {
+        if lowered.is_none() {
             let mut candidates = std::mem::take(&mut space.candidates);
             space.batch_limits = space.settle(&mut candidates);
             space.candidates = candidates;
@@ -367,20 +347,13 @@ pub(super) fn fair_cost(figure: Figure, spec: &Spec) -> Option<Figure> {
     Some(Figure::known(trade_off.cost))
 }
 
-fn kind_of(spec: &Spec) -> &'static ResultKind {
+pub(super) fn kind_of(spec: &Spec) -> &'static ResultKind {
     RESULT_KINDS.iter().find(|kind| spec.has(kind.tables[0].needs)).expect("a point has results")
 }
 
 /// Returns the figure that a search weighs against its aim, in place of traffic or rounds. Refuses to lower rounds whose length
 /// differs between the candidates.
-fn second_figure(
-    trade_off: &TradeOff,
-    spec: &Spec,
-    tuned: &[&Key],
-    aim: Aim,
-    rules: SpaceRules,
-) -> Result<Option<&'static str>, String> {
-    let cost = if rules.knows_update_rate { trade_off.cost } else { trade_off.cost_while_spreading };
+fn second_figure(trade_off: &TradeOff, spec: &Spec, tuned: &[&Key], aim: Aim) -> Result<Option<&'static str>, String> {
     let lengths_differ = |figure: Figure| {
         let Some(axis) = figure.unit_axis else { return false };
         let having = spec.points().iter().filter(|point| point.axes().contains_key(axis)).count();
@@ -390,7 +363,7 @@ fn second_figure(
         Aim::Metric(figure) if lengths_differ(figure) => {
             Err(format!("the goal {aim} would compare rounds of different lengths: use min-{}", trade_off.time))
         }
-        Aim::Metric(figure) if figure.scale == Scale::Time => Ok(Some(cost)),
+        Aim::Metric(figure) if figure.scale == Scale::Time => Ok(Some(trade_off.cost)),
         Aim::Metric(figure) if figure.scale == Scale::Bytes => Ok(Some(trade_off.time)),
         _ => Ok(lengths_differ(Figure::known(kind_of(spec).delay)).then_some(trade_off.time)),
     }
@@ -490,21 +463,8 @@ mod tests {
     fn space(text: &str, set: &[&str]) -> Result<Space, String> {
         let set: Vec<String> = set.iter().map(ToString::to_string).collect();
         let goal = if text.contains("gossip") { Goal::MinTraffic } else { Goal::MaxThroughput };
-        Space::new(
-            &format!("name = 'x'\n{text}"),
-            "x.toml",
-            &set,
-            Aim::Goal(goal),
-            SpaceRules {
-                has_auto_window: true,
-                knows_trade_offs: true,
-                knows_update_rate: true,
-                knows_batch_limits: true,
-                sorts_lists: true,
-                explores: true,
-            },
-        )
-        .map_err(|error| error.to_string())
+        Space::new(&format!("name = 'x'\n{text}"), "x.toml", &set, Aim::Goal(goal), None)
+            .map_err(|error| error.to_string())
     }
 
     #[test]

@@ -61,24 +61,7 @@ pub fn fingerprint_of(manifest: &Json) -> BTreeMap<String, String> {
         let value = manifest.pointer(pointer).filter(|value| !value.is_null())?;
         Some((pointer.rsplit('/').next()?.to_owned(), json_text(value)))
     };
-    let mut fingerprint: BTreeMap<String, String> = FINGERPRINT.iter().filter_map(found).insert_all();
-    if !fingerprint.contains_key("cpu") {
-        // Older versions that could not name a processor reported virtual machines as real ones.
-        fingerprint.retain(|name, value| name != "virtual_machine" || value == "true");
-    }
-    if had_clients_beside_the_leader(manifest) {
-        fingerprint.insert(ROLES.into(), "clients beside the first replica".into());
-    }
-    fingerprint
-}
-
-/// Returns whether a run over hosts had none to spare, and is of a version that stored no roles: it put the first client on
-/// the host of the first replica.
-fn had_clients_beside_the_leader(manifest: &Json) -> bool {
-    let hosts = manifest["host"]["hosts"].as_u64().filter(|&hosts| hosts > 1 && manifest["host"][ROLES].is_null());
-    let replicas = &manifest["spec"]["cluster"]["replicas"];
-    let most = replicas.as_array().map_or(replicas.as_u64(), |all| all.iter().filter_map(Json::as_u64).max());
-    hosts.is_some() && most >= hosts
+    FINGERPRINT.iter().filter_map(found).insert_all()
 }
 
 /// Returns a hash of twelve digits: 64-bit FNV-1a (draft-eastlake-fnv) of the properties' lines, truncated. It leaves
@@ -201,13 +184,6 @@ mod tests {
         }
     }
 
-    #[test]
-    fn a_processor_without_a_name_may_be_virtual() {
-        let old = fingerprint_of(&json!({"host": {"cpu": null, "virtual_machine": false}}));
-        let new = fingerprint_of(&json!({"host": {"cpu": "CPU part 0xd0c", "virtual_machine": true}}));
-        assert_eq!(differences(&old, &new), []);
-    }
-
     fn differing(one: &Json, other: &Json) -> Vec<String> {
         differences_to(&json!({ "host": one }), other)
     }
@@ -242,15 +218,6 @@ mod tests {
         assert_eq!(differing(&named(["a", "b", "c"]), &named(["a", "d", "c"])), [""; 0]);
         let found = differing(&named(["a", "b", "c"]), &named(["c", "b", "a"]));
         assert_eq!(found, ["order of hosts: a b c, and now c b a"]);
-    }
-
-    #[test]
-    fn older_runs_without_a_spare_host_had_other_roles() {
-        let old = json!({"host": {"hosts": 4}, "spec": {"cluster": {"replicas": [3, 5]}}});
-        let now = json!({"hosts": 4, "roles": "3 for replicas, 1 for clients"});
-        assert_eq!(differences_to(&old, &now).len(), 1);
-        let spare = json!({"host": {"hosts": 4}, "spec": {"cluster": {"replicas": 3}}});
-        assert_eq!(differences_to(&spare, &now), [""; 0]);
     }
 
     #[test]

@@ -9,6 +9,7 @@ mod encode;
 mod latest;
 mod machines;
 mod measured;
+pub mod migrate;
 mod operations;
 mod parts;
 mod percentiles;
@@ -48,7 +49,6 @@ pub use store::{replace, replace_record, stamped_folder, write_manifest};
 pub use stored::{Coordinates, ReadError, SIDES, StoredRun};
 pub use stored::{
     THREADS, WINDOW_BYTES, WORLD, counter_of, default_of, may_be_run, named, read_lines, read_manifest, runs_in,
-    shared_unasked,
 };
 pub(crate) use trials::NodeHosts;
 pub use trials::{NodeLinks, Real, Spread};

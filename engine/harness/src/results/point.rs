@@ -7,7 +7,6 @@ use serde_json::{Map, Value as Json};
 use super::{Percentiles, percentiles};
 use crate::cluster::{LinkCounts, LinkLine, SplitReport, VotersUp};
 use crate::fault_kinds::{FaultEffect, FaultInfo};
-use crate::spec::Mover;
 use crate::text::json_text;
 
 /// The cost of polling before a sleep, in the window, by nodes that wait by `block`. Times are estimates.
@@ -119,7 +118,6 @@ pub struct LinkStats {
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct Packets {
     /// The mover of packets: `tun`, a process of this program, or `netem`, the kernel.
-    #[serde(default = "tun")]
     pub mover: String,
     /// The configured share of lost packets; where links differ, weighted by their packets.
     pub loss_asked: f64,
@@ -135,11 +133,6 @@ pub struct Packets {
     pub mover_busy: Option<f64>,
     /// The counts of each link.
     pub links: Vec<LinkLine>,
-}
-
-/// Returns the only mover that older versions had, for their results.
-fn tun() -> String {
-    Mover::Tun.name().into()
 }
 
 /// Ratios of a point to its floors, the baselines `echo` and `star`. Below 1 is less throughput, or a shorter time.

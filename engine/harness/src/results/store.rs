@@ -13,7 +13,7 @@ use rustix::io::Errno;
 use serde::Serialize;
 use serde_json::{Value as Json, json};
 
-use super::stored::{ReadError, read_lines, read_manifest};
+use super::stored::{ReadError, manifest_as_stored, read_lines, read_manifest};
 use super::{Percentiles, PointRecord, encode};
 use crate::spec::SpecError;
 use crate::text::files::MAX_RECORD;
@@ -114,14 +114,15 @@ impl RunDir {
         if let Err(TryLockError::WouldBlock) = points.file.try_lock() {
             return Err(ResumeError::Busy(path.to_owned()));
         }
-        let stored = read_lines(&points.path)?;
+        let stored = read_lines(&points.path, &read_manifest(path)?)?;
         let mut intervals = Appended::reopen(path.join(INTERVALS))?;
         let mut latency = Appended::reopen(path.join(LATENCY))?;
         let (intervals_len, rows) = finished_intervals(&intervals, stored.lines.len())?;
         let (latency_len, last_end) = finished_histograms(&latency, rows)?;
         intervals.check_head(COLUMNS)?;
         latency.check_head(b"#[Histogram log format version ")?;
-        let mut manifest = read_manifest(path)?;
+        // This manifest is written back, so no migration may have changed it.
+        let mut manifest = manifest_as_stored(path)?;
         points.cut_back(stored.len);
         intervals.cut_back(intervals_len);
         latency.cut_back(latency_len);

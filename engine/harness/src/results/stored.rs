@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 
 use serde_json::{Map, Value as Json};
 
+use super::migrate;
 use crate::figures::{POINT_SCHEMA, RESULT_KINDS};
 use crate::host::fingerprint::{KERNEL, differences, fingerprint_of};
 use crate::sorting::{InsertAll, SharedSort};
@@ -53,8 +54,8 @@ impl StoredRun {
     /// # Errors
     /// [`ReadError`] if `path` is not the folder of a run, or of a version that this program does not know.
     pub fn read(path: &Path) -> Result<Self, ReadError> {
-        let mut manifest = read_manifest(path)?;
-        let StoredLines { lines, is_cut, .. } = read_lines(&path.join("points.jsonl"))?;
+        let mut manifest = manifest_as_stored(path)?;
+        let StoredLines { lines, is_cut, .. } = lines_as_stored(&path.join("points.jsonl"))?;
         if is_cut {
             let state = manifest.get("state").filter(|&state| state != "complete").cloned();
             manifest["state"] = state.unwrap_or_else(|| "cut short".into());
@@ -64,12 +65,13 @@ impl StoredRun {
     }
 
     /// Returns the run that [`read`](Self::read) finds in a folder with this manifest and these lines.
-    pub fn of_contents(path: &Path, manifest: Json, lines: Vec<Json>) -> Result<Self, ReadError> {
+    pub fn of_contents(path: &Path, mut manifest: Json, lines: Vec<Json>) -> Result<Self, ReadError> {
+        migrate::manifest(&mut manifest);
         let points_path = path.join("points.jsonl");
         let mut points: BTreeMap<_, Vec<Json>> = BTreeMap::new();
         for (index, mut line) in lines.into_iter().enumerate() {
             let at = |why| content(&points_path, index + 1, why);
-            drop_figures_without_samples(&mut line);
+            migrate::line(&mut line, &manifest);
             check_figures(&line).map_err(at)?;
             points.entry(coordinates(&line).map_err(at)?).or_default().push(line);
         }
@@ -139,7 +141,7 @@ impl StoredRun {
     }
 
     /// Returns the settings that define an experiment besides its axes, with null for unset ones; `None` if the
-    /// manifest has no spec. Keys that an older version did not know have their defaults.
+    /// manifest has no spec. Keys that the manifest lacks have their defaults.
     pub fn conditions(&self) -> Option<BTreeMap<&'static str, Json>> {
         let stored = self.manifest.get("spec")?;
         let resolved = Spec::from_resolved(stored, "manifest.json").map(|spec| spec.resolved());
@@ -234,35 +236,6 @@ pub fn may_be_run(folder: &Path) -> bool {
 /// Names of two interleaved builds, and of their folders.
 pub const SIDES: [&str; 2] = ["base", "new"];
 
-/// Sets figures without samples or answers to null, where older versions wrote 0.
-fn drop_figures_without_samples(line: &mut Json) {
-    let is_zero = |figure: Option<&Json>| figure.and_then(Json::as_f64) == Some(0.0);
-    let nothing_answered = line["commands"].is_u64() && line["commands"] == line["errors"];
-    if is_zero(line.get("completed_per_s")) {
-        let costs = line.get_mut("cost").and_then(Json::as_object_mut).into_iter().flatten();
-        costs.filter(|(name, _)| name.ends_with("_per_command")).for_each(|(_, cost)| *cost = Json::Null);
-    }
-    for pointer in DISTRIBUTIONS {
-        let Some(Json::Object(figures)) = line.pointer_mut(pointer) else { continue };
-        let is_of_answers = ["/response_ns", "/service_ns"].contains(&pointer);
-        if is_zero(figures.get("count")) || nothing_answered && is_of_answers {
-            figures.values_mut().for_each(|figure| *figure = Json::Null);
-            figures.insert("count".into(), 0.into());
-        }
-    }
-}
-
-/// Distributions that a line may have, as JSON pointers (RFC 6901).
-const DISTRIBUTIONS: [&str; 7] = [
-    "/response_ns",
-    "/service_ns",
-    "/send_lag_ns",
-    "/storage/write_ns",
-    "/storage/alone_ns",
-    "/storage/together_ns",
-    "/link/late_ns",
-];
-
 /// Refuses a line with an impossible figure: negative, or above [`MAX_FIGURE`].
 fn check_figures(line: &Json) -> Result<(), String> {
     for pointer in FIGURES {
@@ -313,8 +286,7 @@ fn coordinates(line: &Json) -> Result<Coordinates, String> {
     };
     let mut coordinates: Coordinates = named(axes).chain([(WORLD.to_owned(), json_text(world))]).insert_all();
     if schema == POINT_SCHEMA && ["protocol", "wait"].iter().all(|&axis| axes.contains_key(axis)) {
-        let threads = if shared_unasked(line) { ThreadsName::Shared } else { ThreadsName::Own };
-        coordinates.entry(THREADS.to_owned()).or_insert_with(|| threads.name().to_owned());
+        coordinates.entry(THREADS.to_owned()).or_insert_with(|| ThreadsName::Own.name().to_owned());
     }
     Ok(coordinates)
 }
@@ -323,11 +295,6 @@ fn coordinates(line: &Json) -> Result<Coordinates, String> {
 pub const THREADS: &str = "threads";
 /// The choice that limits the bytes in a leader's window.
 pub const WINDOW_BYTES: &str = "window_bytes";
-
-/// Returns true if a line is of a release without the key `cluster.threads`, which chose to share them.
-pub fn shared_unasked(line: &Json) -> bool {
-    line["chosen"].get(THREADS).is_some() && line["axes"].get(THREADS).is_none()
-}
 
 /// Returns the source of a line's counts of instructions, if it has any. Counts compare only within one source.
 pub fn counter_of(line: &Json) -> Option<String> {
@@ -341,8 +308,14 @@ pub fn named(axes: &Map<String, Json>) -> impl Iterator<Item = (String, String)>
     axes.iter().filter(|(_, value)| !value.is_null()).map(|(name, value)| (name.clone(), json_text(value)))
 }
 
-/// Reads the manifest of the run in the folder `run`.
+/// Reads the manifest of the run in the folder `run`, in today's form.
 pub fn read_manifest(run: &Path) -> Result<Json, ReadError> {
+    let mut manifest = manifest_as_stored(run)?;
+    migrate::manifest(&mut manifest);
+    Ok(manifest)
+}
+
+pub(super) fn manifest_as_stored(run: &Path) -> Result<Json, ReadError> {
     let path = run.join("manifest.json");
     let text = open_regular(&path).and_then(|_| MAX_RECORD.read_to_string(&path));
     let text = text.map_err(|source| ReadError::File { path: path.clone(), source })?;
@@ -368,8 +341,14 @@ pub struct StoredLines {
     pub(super) lacks_line_feed: bool,
 }
 
-/// Reads a `points.jsonl`.
-pub fn read_lines(path: &Path) -> Result<StoredLines, ReadError> {
+/// Reads the `points.jsonl` of the run with this manifest, in today's form.
+pub fn read_lines(path: &Path, manifest: &Json) -> Result<StoredLines, ReadError> {
+    let mut stored = lines_as_stored(path)?;
+    stored.lines.iter_mut().for_each(|line| migrate::line(line, manifest));
+    Ok(stored)
+}
+
+fn lines_as_stored(path: &Path) -> Result<StoredLines, ReadError> {
     let unreadable = |source| ReadError::File { path: path.to_owned(), source };
     let mut stored = StoredLines::default();
     for (index, text) in MAX_RECORD.lines(open_regular(path).map_err(unreadable)?).enumerate() {
@@ -380,8 +359,7 @@ pub fn read_lines(path: &Path) -> Result<StoredLines, ReadError> {
         let is_last = !text.ends_with(b"\n");
         let line = decode(&text).map_err(|_| "this is not text in UTF-8".to_owned());
         match line.and_then(|line| serde_json::from_str(&line).map_err(|error| no_json(&error))) {
-            Ok(mut line) => {
-                drop_figures_without_samples(&mut line);
+            Ok(line) => {
                 stored.lines.push(line);
                 stored.len += text.len() as u64;
                 stored.lacks_line_feed = is_last;

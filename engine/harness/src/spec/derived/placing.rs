@@ -45,7 +45,7 @@ pub(in crate::spec) fn read_tables(
     if let Some(index) = (1..values.len()).find(|&index| values[..index].contains(&values[index])) {
         return Err((index, Complaint::new("lists the same round trips twice").help("leave one of them out")));
     }
-    // Earlier releases took a list of pairs for an axis, and their stored runs keep it.
+    // In a resolved config, pairs that belong together are joined already, so a list there is an axis.
     let pairs: Vec<String> = values.iter().map(Value::to_string).collect();
     settings[keys::position(&ROUND_TRIPS)] =
         Regions::of_pairs(&pairs).filter(|_| !is_resolved).map_or(values, |all| vec![Value::Regions(all)]);
