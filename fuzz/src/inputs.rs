@@ -6,7 +6,7 @@ use std::path::Path;
 
 use bytes::BytesMut;
 use quorumbench_cli::fuzzing::{described_session, is_history, is_printed, is_slot, is_trace};
-use quorumbench_cli::tune::{Goal, Slo};
+use quorumbench_cli::tune::{RunKind, Slo};
 use quorumbench_harness::host::doctor::{Counts, examine};
 use quorumbench_harness::host::{Root, Tuning};
 use quorumbench_harness::remote::HostList;
@@ -32,7 +32,7 @@ pub const PARSERS: &[Parser] = &[
     (FIO, |bytes| with_file("sync", "fio.json", bytes)),
     ("recordcount=1000\nreadproportion=0.5\nupdateproportion=0.5\n", |bytes| with_file("ycsb", "workload", bytes)),
     ("n[1-3],me@n4", |bytes| HostList::parse(&text(bytes)).is_ok()),
-    ("p99<5ms,errors<=0", |bytes| Slo::parse(&text(bytes), Goal::MaxThroughput).is_ok()),
+    ("p99<5ms,errors<=0", |bytes| Slo::parse(&text(bytes), RunKind::Commands).is_ok()),
     (HISTOGRAM, |bytes| decode_histogram(&text(bytes)).is_some()),
     (r#"{"axes": {"a": 1}, "window_ns": 1e9, "response_ns": [1000, 2000], "errors": 1}"#, |bytes| {
         is_printed(&text(bytes))

@@ -10,7 +10,7 @@ use std::path::Path;
 use std::process::Child;
 
 use quorumbench_cli::tune::{
-    Bench, Contender, Goal, Journal, JournalError, Observation, Plan, SearchPhase, Settings, Slo, TrialLoad,
+    Bench, Contender, Journal, JournalError, Observation, Plan, RunKind, SearchPhase, Settings, Slo, TrialLoad,
     TuneConclusion, TuneOutcome, TuneTrial, search,
 };
 use quorumbench_harness::results::StoredRun;
@@ -88,8 +88,8 @@ fn grid() -> Vec<Settings> {
 
 fn plan(candidates: Vec<Settings>, slo: &str, seed: u64) -> Plan {
     Plan {
-        goal: Goal::MaxThroughput,
-        slo: Slo::parse(slo, Goal::MaxThroughput).expect("an SLO"),
+        runs: RunKind::Commands,
+        slo: Slo::parse(slo, RunKind::Commands).expect("an SLO"),
         tolerance: 0.05,
         default: candidates[5 % candidates.len()].clone(),
         candidates,
@@ -242,8 +242,8 @@ impl Bench for Rumors {
 fn rumors(slo: &str, default: u32) -> TuneOutcome {
     let copies = |copies: u32| Settings::from([("copies", copies.to_string())]);
     let plan = Plan {
-        goal: Goal::MinTraffic,
-        slo: Slo::parse(slo, Goal::MinTraffic).expect("an SLO"),
+        runs: RunKind::Trials,
+        slo: Slo::parse(slo, RunKind::Trials).expect("an SLO"),
         default: copies(default),
         full: 400.0,
         ..plan((1..20).map(copies).collect(), "p99<5ms", 3)

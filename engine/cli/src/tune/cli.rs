@@ -23,7 +23,7 @@ use serde_json::{Value as Json, json};
 
 use super::journal::{Journal, JournalError, Step, read_steps};
 use super::measured::{Measured, Progress, Runner, TrialError, line};
-use super::objective::Aim;
+use super::objective::Goal;
 use super::page::Searched;
 use super::remarks::Remarks;
 use super::request::{Request, VERSION};
@@ -268,39 +268,39 @@ impl TuneArgs {
             }
             return Ok((request, Some(Folder::of(dir.clone(), document))));
         }
-        let (Some(config), Some(goal)) = (&self.config, &self.goal) else {
+        let (Some(config), Some(asked)) = (&self.config, &self.goal) else {
             return Err(CommandError::usage("CONFIG and --goal are needed, or --resume DIR"));
         };
         // A goal may name a setting of a description, so it is parsed only now.
-        let mut aim = Aim::parse(goal)
-            .map_err(|why| CommandError::usage(format!("invalid value '{goal}' for '--goal <GOAL>': {why}")))?;
+        let mut goal = Goal::parse(asked)
+            .map_err(|why| CommandError::usage(format!("invalid value '{asked}' for '--goal <GOAL>': {why}")))?;
         let config_text = bundled::read(config).map_err(CommandError::usage)?.into_owned();
         let overrides = self.systems.and(config, self.hosts.and(&self.overrides));
         let spec = || Spec::parse(&config_text, &config.display().to_string(), &overrides).map_err(CommandError::usage);
         if !self.systems.paths().is_empty() {
             self.systems.check_used(&[spec()?]).map_err(CommandError::usage)?;
         }
-        if let Aim::Metric(asked) = aim
+        if let Goal::Metric(asked) = goal
             && let Some(cost) = fair_cost(asked, &spec()?)
         {
             let (asked, name) = (asked.name, cost.name);
             note(&format!("note: {asked} falls when an update spreads more slowly, so the search lowers {name}"));
-            aim = Aim::Metric(cost);
+            goal = Goal::Metric(cost);
         }
         let slo = if self.slo.is_some() { self.slo.clone() } else { spec()?.slo() };
-        if slo.is_none() && !matches!(aim, Aim::Metric(_)) {
+        if slo.is_none() && !matches!(goal, Goal::Metric(_)) {
             return Err(CommandError::usage(format!(
-                "the goal {aim} needs --slo, the conditions to meet, as in `tune --help`"
+                "the goal {goal} needs --slo, the conditions to meet, as in `tune --help`"
             )));
         }
-        let (goal, lowered) =
-            if let Aim::Goal(goal) = aim { (goal, None) } else { (aim.kind(&spec()?), Some(aim.to_string())) };
+        let runs = goal.runs(&spec()?);
+        let lowered = goal.is_lowered().then(|| goal.to_string());
         let request = Request {
             version: VERSION,
             config: config.clone(),
             config_text,
             overrides,
-            goal,
+            runs,
             lowered,
             slo: slo.unwrap_or_default(),
             tolerance: self.tolerance,

@@ -14,7 +14,7 @@ use super::objective::Objective;
 use super::rates::{Ceiling, rounded};
 use super::search::{FINALISTS, Search, Stopped};
 use super::slo::SloVerdict;
-use super::{Goal, Observation, Plan, SearchPhase, Settings, TrialLoad};
+use super::{Observation, Plan, RunKind, SearchPhase, Settings, TrialLoad};
 use quorumbench_analysis::compare::statistics::median;
 use quorumbench_analysis::compare::{self, Design, Metric, judge};
 use quorumbench_analysis::estimate::Estimate;
@@ -191,7 +191,7 @@ fn run(
     load: TrialLoad,
     repetition: usize,
 ) -> Result<(Observation, SloVerdict), Stopped> {
-    let seconds = if search.plan.goal == Goal::MinTraffic { 0.0 } else { search.plan.full };
+    let seconds = if search.plan.runs == RunKind::Trials { 0.0 } else { search.plan.full };
     search.run(SearchPhase::Confirming, settings, load, seconds, repetition)
 }
 

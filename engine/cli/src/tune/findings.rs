@@ -9,7 +9,7 @@ use super::confirm::difference;
 use super::remarks::Remarks;
 use super::space::Space;
 use super::text::value_text;
-use super::{Contender, Goal, LoadLevel, Plan, TuneConclusion, TuneOutcome};
+use super::{Contender, LoadLevel, Plan, RunKind, TuneConclusion, TuneOutcome};
 use quorumbench_analysis::amount;
 use quorumbench_analysis::answer::capitalized;
 use quorumbench_analysis::compare::statistics::median;
@@ -217,7 +217,7 @@ fn problem(outcome: &TuneOutcome, space: &Space, plan: &Plan) -> Option<String> 
 }
 
 fn slo(outcome: &TuneOutcome, plan: &Plan) -> Option<String> {
-    let remedy = if plan.goal == Goal::MaxThroughput { "lower the load" } else { "list other values" };
+    let remedy = if plan.runs == RunKind::Commands { "lower the load" } else { "list other values" };
     match &outcome.finding {
         _ if plan.slo.under().is_empty() => None,
         TuneConclusion::Found { .. } | TuneConclusion::NoBetter => {
@@ -281,7 +281,7 @@ fn achieved(contender: &Contender, remarks: &Remarks, space: &Space, plan: &Plan
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::tune::objective::Aim;
+    use crate::tune::objective::Goal;
 
     #[test]
     fn clients_in_virtual_time_are_not_told_to_pin_cores() {
@@ -289,9 +289,7 @@ mod tests {
             let config = format!(
                 "name = 'x'\ntune = ['batch.window']\n[cluster]\ntransport = '{transport}'\n[batch]\nwindow = [1, 2]"
             );
-            relief_of_clients(
-                &Space::new(&config, "x.toml", &[], Aim::Goal(Goal::MaxThroughput), None).expect("a space"),
-            )
+            relief_of_clients(&Space::new(&config, "x.toml", &[], Goal::MaxThroughput, None).expect("a space"))
         };
         assert!(relief("mem").contains("cluster.pin"));
         assert!(relief("sim").contains("load.clients") && !relief("sim").contains("pin"));

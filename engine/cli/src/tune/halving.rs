@@ -3,18 +3,18 @@
 use quorumbench_harness::sorting::SharedSort;
 
 use super::confirm::Contender;
-use super::objective::{Aim, Objective};
+use super::objective::{Goal, Objective};
 use super::rates::How;
 use super::search::{FINALISTS, Finalist, Search, Stopped};
 use super::slo::SloVerdict;
-use super::{Goal, Plan, SearchPhase, Settings, TrialLoad};
+use super::{Plan, RunKind, SearchPhase, Settings, TrialLoad};
 
 /// Returns the length of the first runs, in seconds or epidemics.
 fn first(plan: &Plan, objective: Objective, candidates: usize) -> f64 {
-    let shortest = match plan.goal {
-        Goal::MaxThroughput if plan.slo.needs_whole_runs => plan.full,
-        Goal::MaxThroughput => objective.rate.map_or(0.0, |rate| MIN_COMMANDS / rate).max(0.1),
-        Goal::MinTraffic => 10.0,
+    let shortest = match plan.runs {
+        RunKind::Commands if plan.slo.needs_whole_runs => plan.full,
+        RunKind::Commands => objective.rate.map_or(0.0, |rate| MIN_COMMANDS / rate).max(0.1),
+        RunKind::Trials => 10.0,
     };
     (plan.full / 2_f64.powi(rungs(candidates))).max(shortest).min(plan.full)
 }
@@ -88,7 +88,7 @@ pub(super) fn by_value(search: &mut Search<'_>, candidates: &[Settings]) -> Resu
     // Dropped candidates, the last ones first. They replace candidates that miss the SLO at full length.
     let mut fallen = Vec::new();
     // The order of a key's values is known without any run.
-    if let Aim::Key(key) = objective.aim {
+    if let Goal::Key(key) = objective.goal {
         left.shared_sort_by_key(|settings| settings.number(key).map(f64::to_bits));
         fallen = std::mem::take(&mut left);
     }
@@ -142,8 +142,8 @@ mod tests {
     #[test]
     fn runs_are_as_long_in_the_end_as_they_should_be() {
         let plan = |candidates: usize| Plan {
-            goal: Goal::MaxThroughput,
-            slo: super::super::Slo::parse("p99<5ms", Goal::MaxThroughput).expect("an SLO"),
+            runs: RunKind::Commands,
+            slo: super::super::Slo::parse("p99<5ms", RunKind::Commands).expect("an SLO"),
             tolerance: 0.05,
             default: Settings::default(),
             candidates: vec![Settings::default(); candidates],
@@ -151,7 +151,7 @@ mod tests {
             repetitions: 5,
             seed: 1,
         };
-        let first = |plan: &Plan| first(plan, Objective::of(plan.goal), plan.candidates.len());
+        let first = |plan: &Plan| first(plan, Objective::of(plan.runs), plan.candidates.len());
         // 64, 32, 16, 8, 4, 3.
         assert_eq!([1, 3, 4, 8, 64].map(rungs), [0, 0, 1, 2, 5]);
         let ms = |count| (first(&plan(count)) * 1e3).round() as u64;

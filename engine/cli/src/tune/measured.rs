@@ -20,7 +20,7 @@ use serde::Deserialize;
 use serde_json::Value as Json;
 
 use super::journal::{Step, run_folder};
-use super::objective::Aim;
+use super::objective::Goal;
 use super::slo::{BOUND, DEPOSED, FAILED, OWN_NAMES, PROOF_TRIALS, Slo, SloVerdict};
 use super::space::Space;
 use super::{Bench, Observation, SearchPhase, Settings, TrialLoad, TuneTrial};
@@ -199,7 +199,7 @@ impl<'a> Runner<'a> {
         };
         let stored = stored.expect("a successful run has a point");
         let point = PointRecord::deserialize(&stored).ok();
-        let mut seen = observed(&stored, point.as_ref(), self.slo, self.space.objective.aim);
+        let mut seen = observed(&stored, point.as_ref(), self.slo, self.space.objective.goal);
         seen.figures.extend(proof.unwrap_or_default());
         for limit in &to_prove {
             if let Some(share) = limit.share_in(&stored) {
@@ -207,7 +207,7 @@ impl<'a> Runner<'a> {
                 seen.figures.insert(PROOF_TRIALS.into(), share.trials as f64);
             }
         }
-        if let Aim::Key(key) = self.space.objective.aim {
+        if let Goal::Key(key) = self.space.objective.goal {
             seen.figures.extend(trial.settings.number(key).map(|value| (key.coordinate.to_owned(), value)));
         }
         match store_error {
@@ -244,8 +244,8 @@ pub(super) fn line(Step { step, trial, verdict, seen, .. }: &Step, figures: &[Fi
 }
 
 /// Returns every figure of a stored line, and under their names in a search the goal and its delay.
-fn observed(line: &Json, point: Option<&PointRecord>, slo: &Slo, aim: Aim) -> Observation {
-    let lowered = if let Aim::Metric(figure) = aim { Some(figure) } else { None };
+fn observed(line: &Json, point: Option<&PointRecord>, slo: &Slo, goal: Goal) -> Observation {
+    let lowered = if let Goal::Metric(figure) = goal { Some(figure) } else { None };
     let family = ResultKind::of(line);
     let own = OWN_NAMES
         .into_iter()

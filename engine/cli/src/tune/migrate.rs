@@ -8,8 +8,8 @@ use quorumbench_harness::spec::keys::WINDOW;
 use quorumbench_harness::spec::{Spec, sets_key};
 use serde_json::Value as Json;
 
-use super::Goal;
-use super::objective::Aim;
+use super::RunKind;
+use super::objective::Goal;
 use super::request::{Request, VERSION};
 use super::space::kind_of;
 
@@ -40,12 +40,12 @@ fn set_window(request: &mut Request, spec: &Spec) {
 
 /// Returns the metric that a search of gossip weighed against its goal, if today's rules might choose another.
 fn second_metric(stored: &Json, request: &Request, spec: &Spec) -> Option<&'static str> {
-    let trade_off = kind_of(spec).trade_off().filter(|_| request.goal == Goal::MinTraffic)?;
-    let aim = request.lowered.as_deref().map(Aim::parse).transpose().ok()?;
+    let trade_off = kind_of(spec).trade_off().filter(|_| request.runs == RunKind::Trials)?;
+    let goal = request.lowered.as_deref().map(Goal::parse).transpose().ok()?;
     if stored["knows_trade_offs"] != true {
-        return Some(if aim.is_some() { "traffic" } else { "rounds_mean" });
+        return Some(if goal.is_some() { "traffic" } else { "rounds_mean" });
     }
-    let lowers_time = matches!(aim, Some(Aim::Metric(Figure { scale: Scale::Time, .. })));
+    let lowers_time = matches!(goal, Some(Goal::Metric(Figure { scale: Scale::Time, .. })));
     (lowers_time && stored["knows_update_rate"] != true).then_some(trade_off.cost_while_spreading)
 }
 

@@ -14,7 +14,7 @@
 //!
 //! ```
 //! use std::convert::Infallible;
-//! use quorumbench_cli::tune::{Bench, Goal, Observation, Plan, Settings, Slo, TrialLoad, TuneConclusion, TuneTrial, search};
+//! use quorumbench_cli::tune::{Bench, RunKind, Observation, Plan, Settings, Slo, TrialLoad, TuneConclusion, TuneTrial, search};
 //!
 //! /// A server that a larger batch makes faster, and its queue.
 //! struct Queue;
@@ -31,8 +31,8 @@
 //!
 //! let batch = |value: u32| Settings::from([("batch", value.to_string())]);
 //! let plan = Plan {
-//!     goal: Goal::MaxThroughput,
-//!     slo: Slo::parse("p99<5ms", Goal::MaxThroughput)?,
+//!     runs: RunKind::Commands,
+//!     slo: Slo::parse("p99<5ms", RunKind::Commands)?,
 //!     tolerance: 0.05,
 //!     default: batch(1),
 //!     candidates: [1, 2, 4, 8].map(batch).to_vec(),
@@ -71,8 +71,9 @@ mod trial;
 pub use confirm::{Contender, LoadLevel, Versus};
 pub use grid::grid;
 pub use journal::{Journal, JournalError, Step};
+pub use objective::RunKind;
 pub use outcome::{Tradeoff, TuneConclusion, TuneOutcome};
 pub use rates::Ceiling;
 pub use search::{Plan, search};
-pub use slo::{Goal, Slo, SloError};
+pub use slo::{Slo, SloError};
 pub use trial::{Bench, Observation, SearchPhase, Settings, TrialLoad, TuneTrial};

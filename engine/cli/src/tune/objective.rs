@@ -1,27 +1,32 @@
-//! The figure that a search optimises: that of a [`Goal`], or the lowest value of a metric or a key.
+//! The goal of a search, and the figure that it optimises.
 
 use std::fmt;
 
 use quorumbench_harness::figures::{COMMANDS, Figure, Scale};
 use quorumbench_harness::spec::{Key, Kind, Spec, figure_help};
+use serde::{Deserialize, Serialize};
 
-use super::{Goal, Observation, Slo, TrialLoad};
+use super::{Observation, Slo, TrialLoad};
 
 /// A value of `--goal`.
 #[derive(Clone, Copy, Debug)]
 #[expect(clippy::large_enum_variant, reason = "a search has one, and a box would not be `Copy`")]
-pub(super) enum Aim {
-    Goal(Goal),
+pub(super) enum Goal {
+    /// The highest rate of an open loop.
+    MaxThroughput,
+    /// The least traffic of gossip, of failure detection, or of replicas that reconcile.
+    MinTraffic,
+    /// The lowest value of a metric.
     Metric(Figure),
-    /// A key with whole numbers.
+    /// The lowest value of a key with whole numbers.
     Key(&'static Key),
 }
 
-impl Aim {
+impl Goal {
     pub(super) fn parse(text: &str) -> Result<Self, String> {
         let text = text.trim().to_lowercase();
-        if let Some(goal) = Goal::named(&text) {
-            return Ok(Self::Goal(goal));
+        if let Some(goal) = [Self::MaxThroughput, Self::MinTraffic].into_iter().find(|goal| goal.to_string() == text) {
+            return Ok(goal);
         }
         let Some(name) = text.strip_prefix("min-") else {
             return Err(
@@ -42,50 +47,77 @@ impl Aim {
         }
     }
 
-    /// Returns the goal for the same kind of run: commands, or trials.
-    pub(super) fn kind(self, spec: &Spec) -> Goal {
+    /// Returns the kind of runs that the goal is about.
+    pub(super) fn runs(self, spec: &Spec) -> RunKind {
         let has_commands = match self {
-            Self::Goal(goal) => return goal,
+            Self::MaxThroughput => true,
+            Self::MinTraffic => false,
             Self::Metric(figure) => COMMANDS.has(figure),
             Self::Key(_) => spec.points()[0].has_load(),
         };
-        if has_commands { Goal::MaxThroughput } else { Goal::MinTraffic }
+        if has_commands { RunKind::Commands } else { RunKind::Trials }
+    }
+
+    /// Returns whether it names the metric or the key that it lowers.
+    pub(super) const fn is_lowered(self) -> bool {
+        matches!(self, Self::Metric(_) | Self::Key(_))
     }
 
     /// Returns words such as `the lowest p99`.
     pub(super) fn words(self) -> String {
         match self {
-            Self::Goal(Goal::MaxThroughput) => "the highest throughput".into(),
-            Self::Goal(Goal::MinTraffic) => "the least traffic".into(),
+            Self::MaxThroughput => "the highest throughput".into(),
+            Self::MinTraffic => "the least traffic".into(),
             Self::Metric(figure) => format!("the lowest {}", figure.name),
             Self::Key(key) => format!("the lowest {}", key.full()),
         }
     }
 }
 
-impl fmt::Display for Aim {
+impl fmt::Display for Goal {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Goal(goal) => goal.fmt(f),
+            Self::MaxThroughput => f.write_str("max-throughput"),
+            Self::MinTraffic => f.write_str("min-traffic"),
             Self::Metric(figure) => write!(f, "min-{}", figure.name),
             Self::Key(key) => write!(f, "min-{}", key.full()),
         }
     }
 }
 
-/// An aim with the load under which it is measured.
+/// What the runs of a search measure. `tune.json` stores it as its usual goal.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum RunKind {
+    /// Commands under a load.
+    #[serde(rename = "max-throughput")]
+    Commands,
+    /// Trials of gossip, of failure detection, or of replicas that reconcile.
+    #[serde(rename = "min-traffic")]
+    Trials,
+}
+
+impl RunKind {
+    pub(super) const fn usual_goal(self) -> Goal {
+        match self {
+            Self::Commands => Goal::MaxThroughput,
+            Self::Trials => Goal::MinTraffic,
+        }
+    }
+}
+
+/// A goal with the load under which it is measured.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Objective {
-    pub(super) aim: Aim,
+    pub(super) goal: Goal,
     /// Commands offered per second in every run; `None` if the search sets the rate, or runs trials.
     pub(super) rate: Option<f64>,
-    /// The figure that is weighed against the aim, if that is not the usual one.
+    /// The figure that is weighed against the goal, if that is not the usual one.
     pub(super) second: Option<&'static str>,
 }
 
 impl Objective {
-    pub(super) const fn of(goal: Goal) -> Self {
-        Self { aim: Aim::Goal(goal), rate: None, second: None }
+    pub(super) const fn of(runs: RunKind) -> Self {
+        Self { goal: runs.usual_goal(), rate: None, second: None }
     }
 
     /// Makes the time that an SLO limits the second figure, in place of another time of a trade-off.
@@ -98,21 +130,21 @@ impl Objective {
 
     /// Returns true if the search raises the rate. All others lower a figure.
     pub(super) const fn is_rate(self) -> bool {
-        matches!(self.aim, Aim::Goal(Goal::MaxThroughput))
+        matches!(self.goal, Goal::MaxThroughput)
     }
 
     /// Returns true if the search lowers the cost of a trade-off. Of equally cheap settings, the fastest is then the best.
     pub(super) fn lowers_cost(self) -> bool {
-        self.second.is_some() && matches!(self.aim, Aim::Metric(figure) if figure.scale == Scale::Bytes)
+        self.second.is_some() && matches!(self.goal, Goal::Metric(figure) if figure.scale == Scale::Bytes)
     }
 
     /// Returns the name of the optimised figure in an [`Observation`].
     pub(super) const fn name(self) -> &'static str {
-        match self.aim {
-            Aim::Goal(Goal::MaxThroughput) => "throughput",
-            Aim::Goal(Goal::MinTraffic) => "traffic",
-            Aim::Metric(figure) => figure.name,
-            Aim::Key(key) => key.coordinate,
+        match self.goal {
+            Goal::MaxThroughput => "throughput",
+            Goal::MinTraffic => "traffic",
+            Goal::Metric(figure) => figure.name,
+            Goal::Key(key) => key.coordinate,
         }
     }
 

@@ -322,12 +322,12 @@ mod tests {
 
     use super::*;
     use crate::tune::confirm::{LoadLevel, Versus};
-    use crate::tune::objective::Aim;
-    use crate::tune::{Goal, Observation, Slo, TuneTrial};
+    use crate::tune::objective::Goal;
+    use crate::tune::{Observation, RunKind, Slo, TuneTrial};
 
     /// Creates runs of one setting at one rate from their p99 in milliseconds.
     fn runs(batch: u32, rate: f64, p99_ms: &[f64]) -> Vec<Whole> {
-        let slo = Slo::parse("p99<5ms", Goal::MaxThroughput).expect("an SLO");
+        let slo = Slo::parse("p99<5ms", RunKind::Commands).expect("an SLO");
         let settings = Settings::from([("batch", batch.to_string())]);
         let run = |&ms: &f64| {
             let seen = Observation::of_commands(rate, ms * 1e6, false);
@@ -371,8 +371,8 @@ mod tests {
             }),
         };
         let plan = Plan {
-            goal: Goal::MaxThroughput,
-            slo: Slo::parse("p99<5ms", Goal::MaxThroughput).expect("an SLO"),
+            runs: RunKind::Commands,
+            slo: Slo::parse("p99<5ms", RunKind::Commands).expect("an SLO"),
             tolerance: 0.05,
             default: settings(1, "0s"),
             candidates: Vec::new(),
@@ -380,7 +380,7 @@ mod tests {
             repetitions: 5,
             seed: 1,
         };
-        let found = |contenders: &[Contender]| finding(&plan, Objective::of(plan.goal), contenders, &[]);
+        let found = |contenders: &[Contender]| finding(&plan, Objective::of(plan.runs), contenders, &[]);
         let default = contender(1, "0s", 100.0);
         let best = contender(4, "1ms", 300.0);
         let equal = [default.clone(), best.clone(), contender(4, "0s", 290.0)];
@@ -400,8 +400,8 @@ mod tests {
         };
         let contenders = [contender("100ms", 150e6, 4), contender("300ms", 400e6, 5), contender("1s", 1.2e9, 5)];
         let plan = Plan {
-            goal: Goal::MaxThroughput,
-            slo: Slo::parse("p99<5ms", Goal::MaxThroughput).expect("an SLO"),
+            runs: RunKind::Commands,
+            slo: Slo::parse("p99<5ms", RunKind::Commands).expect("an SLO"),
             tolerance: 0.05,
             default: Settings::default(),
             candidates: Vec::new(),
@@ -409,7 +409,7 @@ mod tests {
             repetitions: 5,
             seed: 1,
         };
-        let objective = Objective { aim: Aim::Metric(Figure::known("downtime")), rate: Some(100.0), second: None };
+        let objective = Objective { goal: Goal::Metric(Figure::known("downtime")), rate: Some(100.0), second: None };
         let found = finding(&plan, objective, &contenders, &[]);
         assert_eq!(found, TuneConclusion::Found { settings: settings("300ms") });
     }
@@ -417,7 +417,7 @@ mod tests {
     #[test]
     fn a_lucky_run_puts_nothing_on_the_front() {
         let lucky = [runs(1, 9000.0, &[24.6, 1.91, 16.1]), runs(2, 8000.0, &[7.0, 4.0])].concat();
-        assert_eq!(front(Objective::of(Goal::MaxThroughput), &lucky), []);
+        assert_eq!(front(Objective::of(RunKind::Commands), &lucky), []);
         let all = [lucky, runs(3, 7000.0, &[3.0, 9.0, 4.0]), runs(4, 6000.0, &[3.5]), runs(5, 5000.0, &[4.5])].concat();
         let of = |batch: u32, value: f64, delay: f64, runs: usize, held: usize| Tradeoff {
             settings: Settings::from([("batch", batch.to_string())]),
@@ -427,7 +427,7 @@ mod tests {
             held,
         };
         assert_eq!(
-            front(Objective::of(Goal::MaxThroughput), &all),
+            front(Objective::of(RunKind::Commands), &all),
             [of(3, 7000.0, 4e6, 3, 2), of(4, 6000.0, 3.5e6, 1, 1)],
             "the median of what held and what did not"
         );

@@ -5,7 +5,7 @@ use quorumbench_harness::sorting::SharedSort;
 use quorumbench_harness::text::thousands;
 
 use super::journal::Step;
-use super::objective::Aim;
+use super::objective::Goal;
 use super::remarks::Remarks;
 use super::slo::SloVerdict;
 use super::space::Space;
@@ -43,13 +43,13 @@ impl Searched<'_> {
         let title = format!(
             "Which settings of {} give {}{}?",
             space.spec.name(),
-            space.objective.aim.words(),
+            space.objective.goal.words(),
             plan.slo.under()
         );
         let subject = format!("{} runs of {} candidates", steps.len(), self.tried().len());
         let mut report = Report::new(title, subject, Vec::new(), Vec::new());
         report.set_findings(lines, &space.conditions());
-        let text = if matches!(space.objective.aim, Aim::Key(_)) {
+        let text = if matches!(space.objective.goal, Goal::Key(_)) {
             "Candidates run from the lowest value on, until three meet the SLO. These run in turn."
         } else {
             "Short runs rank all candidates, the better half runs longer, and the finalists run in turn."
@@ -183,7 +183,7 @@ impl Searched<'_> {
 
     /// Returns the SLO's first metric if the search lowers a key, because only the SLO then decides how low it can go.
     fn deciding_figure(&self) -> Option<Figure> {
-        if matches!(self.space.objective.aim, Aim::Key(_)) { self.plan.slo.figures().next() } else { None }
+        if matches!(self.space.objective.goal, Goal::Key(_)) { self.plan.slo.figures().next() } else { None }
     }
 
     /// Returns the condition of the SLO on the metric of the vertical axis.

@@ -9,10 +9,10 @@ use quorumbench_harness::spec::{DescriptionFile, Spec};
 use quorumbench_harness::text::console::CommandError;
 use serde::{Deserialize, Serialize};
 
-use super::objective::Aim;
+use super::objective::Goal;
 use super::slo::OWN_NAMES;
 use super::space::Space;
-use super::{Goal, Plan, Slo, sizes};
+use super::{Plan, RunKind, Slo, sizes};
 
 /// The form of a request that this program writes. Others pass through `migrate`.
 pub(super) const VERSION: u64 = 2;
@@ -24,8 +24,9 @@ pub(super) struct Request {
     pub(super) config: PathBuf,
     pub(super) config_text: String,
     pub(super) overrides: Vec<String>,
-    /// The goal; with `lowered`, the one for the same kind of run.
-    pub(super) goal: Goal,
+    /// Without `lowered`, the search has the usual goal of such runs.
+    #[serde(rename = "goal")]
+    pub(super) runs: RunKind,
     /// A goal that lowers a metric or a key, such as `min-p99`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) lowered: Option<String>,
@@ -44,9 +45,10 @@ impl Request {
     pub(super) fn space(&self) -> Result<Space, CommandError> {
         let file = self.config.display().to_string();
         let second = self.second.as_deref().and_then(observed_name);
-        let aim = self.lowered.as_deref().map_or(Ok(Aim::Goal(self.goal)), Aim::parse).map_err(CommandError::usage)?;
+        let goal =
+            self.lowered.as_deref().map_or(Ok(self.runs.usual_goal()), Goal::parse).map_err(CommandError::usage)?;
         let mut space =
-            Space::new(&self.config_text, &file, &self.overrides, aim, second).map_err(CommandError::usage)?;
+            Space::new(&self.config_text, &file, &self.overrides, goal, second).map_err(CommandError::usage)?;
         space.objective.weigh_against(&self.slo()?);
         Ok(space)
     }
@@ -78,7 +80,7 @@ impl Request {
         let slo = if is_absent {
             Slo::without_limits()
         } else {
-            Slo::parse(&self.slo, self.goal).map_err(CommandError::usage)?
+            Slo::parse(&self.slo, self.runs).map_err(CommandError::usage)?
         };
         Ok(slo.accepting_send_lag(self.accept_send_lag))
     }

@@ -7,18 +7,18 @@ use quorumbench_protocols::Prng;
 
 use super::confirm::{self, Contender};
 use super::halving::{self, Guess};
-use super::objective::{Aim, Objective};
+use super::objective::{Goal, Objective};
 use super::outcome::TuneOutcome;
 use super::rates::How;
 use super::slo::SloVerdict;
-use super::{Bench, Goal, Observation, SearchPhase, Settings, Slo, TrialLoad, TuneTrial};
+use super::{Bench, Observation, RunKind, SearchPhase, Settings, Slo, TrialLoad, TuneTrial};
 use crate::run::ahead::Ahead;
 
 /// Input of a search.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Plan {
-    /// Goal of the search.
-    pub goal: Goal,
+    /// The kind of the runs.
+    pub runs: RunKind,
     /// Conditions that have to hold.
     pub slo: Slo,
     /// Precision of the highest rate, as a share of it, and the difference that a comparison ignores.
@@ -49,7 +49,7 @@ impl Plan {
 
     /// Returns the gain that is too small to matter. The values of a key are exact.
     pub(super) const fn least_gain(&self, objective: Objective) -> f64 {
-        if matches!(objective.aim, Aim::Key(_)) { 0.0 } else { self.tolerance }
+        if matches!(objective.goal, Goal::Key(_)) { 0.0 } else { self.tolerance }
     }
 }
 
@@ -61,7 +61,7 @@ pub(super) const FINALISTS: usize = 3;
 /// # Errors
 /// Returns the error of the bench if a run failed or was interrupted.
 pub fn search<B: Bench>(plan: &Plan, bench: &mut B) -> Result<TuneOutcome, B::Error> {
-    search_for(Objective::of(plan.goal), plan, Strategy::default(), bench)
+    search_for(Objective::of(plan.runs), plan, Strategy::default(), bench)
 }
 
 pub(super) fn search_for<B: Bench>(

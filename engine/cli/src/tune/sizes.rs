@@ -58,7 +58,7 @@ pub(super) fn text(sizes: &[SizeOutcome], dir: &Path) -> String {
         columns.push(column(&goal.title(), &|chosen| Some(value_text(goal, chosen.value()?))));
     }
     columns.push(column(&second.title(), &|chosen| Some(value_text(second, chosen.level()?.delay))));
-    let heading = format!("The settings with {}{}:", space.objective.aim.words(), plan.slo.under());
+    let heading = format!("The settings with {}{}:", space.objective.goal.words(), plan.slo.under());
     format!(
         "\n{}\n{}\n\n{}\nResults, with a report for each size: {}\n",
         terminal::wrap(&heading, width(), ""),

@@ -1,4 +1,4 @@
-//! Goals of a search, and service level objectives, such as `p99<5ms` or `rounds-p99<12,residue<1e-4`.
+//! Service level objectives, such as `p99<5ms` or `rounds-p99<12,residue<1e-4`.
 
 use std::fmt;
 
@@ -9,42 +9,8 @@ use quorumbench_harness::spec::Spec;
 use quorumbench_harness::text::{joined, thousands};
 use serde::{Deserialize, Serialize};
 
-use super::Observation;
+use super::{Observation, RunKind};
 use quorumbench_analysis::limits::Limit;
-
-/// Goal of a search.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "kebab-case")]
-pub enum Goal {
-    /// The highest rate of an open loop.
-    MaxThroughput,
-    /// The least traffic of gossip, of failure detection, or of replicas that reconcile.
-    MinTraffic,
-}
-
-impl Goal {
-    /// All goals.
-    pub const ALL: [Self; 2] = [Self::MaxThroughput, Self::MinTraffic];
-
-    /// Returns the name that `--goal` takes.
-    pub const fn name(self) -> &'static str {
-        match self {
-            Self::MaxThroughput => "max-throughput",
-            Self::MinTraffic => "min-traffic",
-        }
-    }
-
-    /// Returns the goal with this name.
-    pub fn named(name: &str) -> Option<Self> {
-        Self::ALL.into_iter().find(|goal| goal.name() == name)
-    }
-}
-
-impl fmt::Display for Goal {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(self.name())
-    }
-}
 
 /// Conditions that all have to hold.
 #[derive(Clone, Debug, PartialEq)]
@@ -106,10 +72,10 @@ impl Slo {
     /// with a unit if it is a time.
     ///
     /// # Errors
-    /// Returns an [`SloError`] if the text is invalid, names a figure of another goal, or states what no run can hold:
+    /// Returns an [`SloError`] if the text is invalid, names a figure of other runs, or states what no run can hold:
     /// `p99<0ms`, `coverage>1`.
-    pub fn parse(text: &str, goal: Goal) -> Result<Self, SloError> {
-        let conditions = text.split(',').map(|part| condition(part.trim(), goal)).collect::<Result<Vec<_>, _>>()?;
+    pub fn parse(text: &str, runs: RunKind) -> Result<Self, SloError> {
+        let conditions = text.split(',').map(|part| condition(part.trim(), runs)).collect::<Result<Vec<_>, _>>()?;
         let mut slo = Self { conditions, text: text.to_owned(), ..Self::without_limits() };
         let implied = Limit::implied_by(&slo.limits()).into_iter();
         slo.conditions.extend(implied.map(|limit| Condition { limit, name: limit.figure.name }));
@@ -287,18 +253,18 @@ pub(super) fn failure(seen: &Observation) -> Option<String> {
     Some(format!("{}{}", kind.mark, allowing.unwrap_or_default()))
 }
 
-fn condition(text: &str, goal: Goal) -> Result<Condition, SloError> {
-    let example = match goal {
-        Goal::MaxThroughput => "p99<5ms",
-        Goal::MinTraffic => "rounds-p99<12,residue<1e-4",
+fn condition(text: &str, runs: RunKind) -> Result<Condition, SloError> {
+    let example = match runs {
+        RunKind::Commands => "p99<5ms",
+        RunKind::Trials => "rounds-p99<12,residue<1e-4",
     };
     let own = |name: &str| OWN_NAMES.into_iter().find(|(own, _)| *own == name);
     let named = |name: &str| Figure::named(own(name).map_or(name, |(_, figure)| figure));
     let limit = Limit::parse(text, example, named).map_err(SloError)?;
     let name = own(text.split(['<', '>']).next().unwrap_or_default().trim()).map_or(limit.figure.name, |(own, _)| own);
-    let fitting = if COMMANDS.has(limit.figure) { Goal::MaxThroughput } else { Goal::MinTraffic };
-    if fitting != goal {
-        return Err(SloError(format!("`{name}` needs the goal {fitting}, not {goal}")));
+    let fitting = if COMMANDS.has(limit.figure) { RunKind::Commands } else { RunKind::Trials };
+    if fitting != runs {
+        return Err(SloError(format!("`{name}` needs the goal {}, not {}", fitting.usual_goal(), runs.usual_goal())));
     }
     Ok(Condition { limit, name })
 }
@@ -312,14 +278,14 @@ mod tests {
         Observation { figures, ..Observation::default() }
     }
 
-    fn refused(text: &str, goal: Goal, says: &str) {
-        let error = Slo::parse(text, goal).expect_err(text).to_string();
+    fn refused(text: &str, runs: RunKind, says: &str) {
+        let error = Slo::parse(text, runs).expect_err(text).to_string();
         assert!(error.contains(says), "{text}: {error}");
     }
 
     #[test]
     fn an_unfinished_downtime_is_a_lower_bound() {
-        let slo = Slo::parse("downtime<1s", Goal::MaxThroughput).expect("an SLO");
+        let slo = Slo::parse("downtime<1s", RunKind::Commands).expect("an SLO");
         let verdict = |ns| slo.verdict(&seen(&[(slo.conditions[0].name, ns), (&format!("{FAILED}{ENDLESS}"), 1.0)]));
         assert_ne!(verdict(5e8), SloVerdict::Held);
         assert!(matches!(verdict(2e9), SloVerdict::Missed(why) if why.ends_with("at least 2.00 s")));
@@ -327,13 +293,13 @@ mod tests {
 
     #[test]
     fn conditions_are_read_with_their_units() {
-        let slo = Slo::parse("p99<5ms, mean<=1.5us,errors<=0", Goal::MaxThroughput).expect("an SLO");
+        let slo = Slo::parse("p99<5ms, mean<=1.5us,errors<=0", RunKind::Commands).expect("an SLO");
         let held = |p99, mean, errors| {
             slo.verdict(&seen(&[("p99", p99), ("mean", mean), ("errors", errors)])) == SloVerdict::Held
         };
         assert!(held(4_999_999.0, 1500.0, 0.0));
         assert!(!held(5e6, 1500.0, 0.0) && !held(1.0, 1500.1, 0.0) && !held(1.0, 1.0, 1.0));
-        let slo = Slo::parse("rounds_p99<12,residue<1e-4,coverage>=0.5", Goal::MinTraffic).expect("an SLO");
+        let slo = Slo::parse("rounds_p99<12,residue<1e-4,coverage>=0.5", RunKind::Trials).expect("an SLO");
         let held = |rounds, residue, coverage| {
             let seen = seen(&[("rounds_p99", rounds), ("residue", residue), ("coverage", coverage)]);
             slo.verdict(&seen) == SloVerdict::Held
@@ -343,39 +309,39 @@ mod tests {
 
     #[test]
     fn an_invalid_slo_is_refused_with_an_example() {
-        refused("p99", Goal::MaxThroughput, "write one such as `p99<5ms`");
-        refused("", Goal::MinTraffic, "rounds-p99<12");
-        refused("p99<5", Goal::MaxThroughput, "a time needs a unit: ns, us, ms");
-        refused("p99<5x", Goal::MaxThroughput, "units are ns, us, ms, s, m");
-        refused("p999<5ms", Goal::MaxThroughput, "did you mean `p99.9`?");
-        refused("residu<1", Goal::MinTraffic, "did you mean `residue`?");
-        refused("latency<5ms", Goal::MaxThroughput, "`quorumbench list metrics` lists all metrics");
-        refused("p99<5ms", Goal::MinTraffic, "needs the goal max-throughput");
-        refused("p99>5ms", Goal::MaxThroughput, "write `p99<5ms`");
-        refused("coverage<0.9", Goal::MinTraffic, "write `coverage>0.9`");
-        refused("residue<-1", Goal::MinTraffic, "must be a number");
-        refused("residue<NaN", Goal::MinTraffic, "must be a number");
-        refused("p99>=5ms", Goal::MaxThroughput, "write `p99<=5ms`");
-        refused("p99<===5ms", Goal::MaxThroughput, "`p99<===5ms`: ");
-        refused("errors<==5", Goal::MaxThroughput, "must be a number");
+        refused("p99", RunKind::Commands, "write one such as `p99<5ms`");
+        refused("", RunKind::Trials, "rounds-p99<12");
+        refused("p99<5", RunKind::Commands, "a time needs a unit: ns, us, ms");
+        refused("p99<5x", RunKind::Commands, "units are ns, us, ms, s, m");
+        refused("p999<5ms", RunKind::Commands, "did you mean `p99.9`?");
+        refused("residu<1", RunKind::Trials, "did you mean `residue`?");
+        refused("latency<5ms", RunKind::Commands, "`quorumbench list metrics` lists all metrics");
+        refused("p99<5ms", RunKind::Trials, "needs the goal max-throughput");
+        refused("p99>5ms", RunKind::Commands, "write `p99<5ms`");
+        refused("coverage<0.9", RunKind::Trials, "write `coverage>0.9`");
+        refused("residue<-1", RunKind::Trials, "must be a number");
+        refused("residue<NaN", RunKind::Trials, "must be a number");
+        refused("p99>=5ms", RunKind::Commands, "write `p99<=5ms`");
+        refused("p99<===5ms", RunKind::Commands, "`p99<===5ms`: ");
+        refused("errors<==5", RunKind::Commands, "must be a number");
     }
 
     #[test]
     fn an_impossible_slo_is_refused() {
-        refused("p99<0ms", Goal::MaxThroughput, "`p99<0ms` cannot be met: p99 is 0 ns at best");
-        refused("p99<5ms,errors<0", Goal::MaxThroughput, "`errors<0` cannot be met: errors is 0 at best");
-        refused("residue<0", Goal::MinTraffic, "residue is 0 % at best");
-        refused("coverage>1", Goal::MinTraffic, "coverage is 100 % at best");
-        refused("coverage>=1.01", Goal::MinTraffic, "coverage is 100 % at best");
+        refused("p99<0ms", RunKind::Commands, "`p99<0ms` cannot be met: p99 is 0 ns at best");
+        refused("p99<5ms,errors<0", RunKind::Commands, "`errors<0` cannot be met: errors is 0 at best");
+        refused("residue<0", RunKind::Trials, "residue is 0 % at best");
+        refused("coverage>1", RunKind::Trials, "coverage is 100 % at best");
+        refused("coverage>=1.01", RunKind::Trials, "coverage is 100 % at best");
         for held in ["residue<=0", "residue<0.1%", "all-know<20", "coverage>=1", "coverage>0.99"] {
-            assert!(Slo::parse(held, Goal::MinTraffic).is_ok(), "{held}");
+            assert!(Slo::parse(held, RunKind::Trials).is_ok(), "{held}");
         }
     }
 
     #[test]
     fn errors_are_a_miss_unless_a_condition_allows_them() {
         let verdict = |text: &str, errors: u32, shed: u64| {
-            let slo = Slo::parse(text, Goal::MaxThroughput).expect("an SLO");
+            let slo = Slo::parse(text, RunKind::Commands).expect("an SLO");
             let seen = seen(&[("p99", 1e6), (ERRORS, f64::from(errors))]);
             slo.verdict(&Observation { lost: u64::from(errors) + shed, ..seen })
         };
@@ -388,7 +354,7 @@ mod tests {
 
     #[test]
     fn a_run_that_carried_less_or_says_nothing_of_it_does_not_hold() {
-        let slo = Slo::parse("p99<5ms", Goal::MaxThroughput).expect("an SLO");
+        let slo = Slo::parse("p99<5ms", RunKind::Commands).expect("an SLO");
         let fine = Observation::of_commands(10.0, 1.0, false);
         assert_eq!(slo.verdict(&fine), SloVerdict::Held);
         assert!(matches!(slo.verdict(&Observation { overloaded: true, ..fine.clone() }), SloVerdict::Missed(_)));

@@ -12,9 +12,9 @@ use quorumbench_harness::spec::{
 use super::axes::{MAX_ORDERED, sorted_list, thin, value_before_list, values_around};
 use super::caps::BatchLimits;
 use super::grid::{fine_grid, is_explorable, neighbours, with_default_grid};
-use super::objective::{Aim, Objective};
+use super::objective::{Goal, Objective};
 use super::slo::Slo;
-use super::{Goal, Plan, SearchPhase, Settings, TrialLoad, TuneTrial};
+use super::{Plan, RunKind, SearchPhase, Settings, TrialLoad, TuneTrial};
 use crate::run::ahead::threads_for;
 use crate::run::is_virtual;
 use quorumbench_analysis::conditions::Conditions;
@@ -56,32 +56,32 @@ const DRIVEN: [&str; 3] = ["arrival", "rate", "outstanding"];
 
 impl Space {
     /// Fails with a message for the user if the config is invalid, or cannot be tuned. `second` names the figure to
-    /// weigh against the aim, in place of the one that the config implies.
+    /// weigh against the goal, in place of the one that the config implies.
     pub(super) fn new(
         text: &str,
         file: &str,
         overrides: &[String],
-        aim: Aim,
+        goal: Goal,
         second: Option<&'static str>,
     ) -> Result<Self, Box<dyn Error>> {
         let spec = Spec::parse(text, file, overrides)?;
         let mut tuned = spec.tuned();
-        let lowered = if let Aim::Key(key) = aim { Some(key) } else { None };
+        let lowered = if let Goal::Key(key) = goal { Some(key) } else { None };
         let is_lowered = |key: &Key| lowered.is_some_and(|lowered| lowered.coordinate == key.coordinate);
         if !tuned.iter().any(|key| is_lowered(key)) {
             tuned.extend(lowered);
         }
         let trade_off = kind_of(&spec).trade_off();
-        let traded = if let (Some(trade_off), Aim::Metric(_)) = (trade_off, aim) { trade_off.axes } else { &[] };
+        let traded = if let (Some(trade_off), Goal::Metric(_)) = (trade_off, goal) { trade_off.axes } else { &[] };
         if tuned.is_empty() {
             tuned.extend(Spec::keys().iter().filter(|key| traded.contains(&key.coordinate) && spec.uses(key)));
         }
-        check(&spec, &tuned, overrides, aim)?;
+        check(&spec, &tuned, overrides, goal)?;
         let second = match (second, trade_off) {
-            (None, Some(trade_off)) => second_figure(trade_off, &spec, &tuned, aim)?,
+            (None, Some(trade_off)) => second_figure(trade_off, &spec, &tuned, goal)?,
             _ => second,
         };
-        let objective = Objective { aim, rate: own_rate(&spec, aim)?, second };
+        let objective = Objective { goal, rate: own_rate(&spec, goal)?, second };
         let is_fine = !traded.is_empty() && spec.points().iter().all(Point::is_simulated);
         let mut axes = Vec::new();
         let mut explored = Vec::new();
@@ -113,7 +113,9 @@ impl Space {
         if lowered.is_none() {
             thin(&mut axes, if is_fine { MAX_FINE_CANDIDATES } else { MAX_CANDIDATES });
         } else if combinations > MAX_ORDERED {
-            return Err(format!("{aim} has {combinations} candidates, more than {MAX_ORDERED}: tune fewer keys").into());
+            return Err(
+                format!("{goal} has {combinations} candidates, more than {MAX_ORDERED}: tune fewer keys").into()
+            );
         }
         let axes: Vec<_> = axes.into_iter().map(|(key, values, _)| (key, values)).collect();
         let (text, file, overrides) = (text.to_owned(), file.to_owned(), overrides.to_owned());
@@ -221,18 +223,18 @@ impl Space {
     }
 
     pub(super) fn plan(&self, mut slo: Slo, tolerance: f64) -> Plan {
-        let goal = self.objective.aim.kind(&self.spec);
+        let runs = self.objective.goal.runs(&self.spec);
         slo.needs_whole_runs = !self.spec.faults().is_empty();
         let run = self.spec.run();
         Plan {
-            goal,
+            runs,
             slo,
             tolerance,
             default: if self.has_default { self.default.clone() } else { Settings::default() },
             candidates: self.candidates.clone(),
-            full: match goal {
-                Goal::MaxThroughput => run.duration.as_secs_f64(),
-                Goal::MinTraffic => self.point().trials().1 as f64,
+            full: match runs {
+                RunKind::Commands => run.duration.as_secs_f64(),
+                RunKind::Trials => self.point().trials().1 as f64,
             },
             repetitions: run.repetitions.max(MIN_REPETITIONS),
             seed: run.seed,
@@ -265,7 +267,7 @@ impl Space {
     /// Returns a run of full length for each candidate that takes commands. A search for the highest rate has no bound on its
     /// load, so a closed loop stands for it.
     pub(super) fn heaviest_runs(&self) -> Vec<Spec> {
-        if self.objective.aim.kind(&self.spec) == Goal::MinTraffic {
+        if self.objective.goal.runs(&self.spec) == RunKind::Trials {
             return Vec::new();
         }
         let load = self.objective.rate.map_or(TrialLoad::Closed, |rate| TrialLoad::Open { rate });
@@ -320,10 +322,10 @@ impl Space {
             "traffic" => kind.goal,
             name => name,
         };
-        let first = match self.objective.aim {
-            Aim::Goal(_) => Figure::known(kind.goal),
-            Aim::Metric(figure) => figure,
-            Aim::Key(key) => less(key.coordinate, "", Scale::Number, key.doc),
+        let first = match self.objective.goal {
+            Goal::MaxThroughput | Goal::MinTraffic => Figure::known(kind.goal),
+            Goal::Metric(figure) => figure,
+            Goal::Key(key) => less(key.coordinate, "", Scale::Number, key.doc),
         };
         [first, Figure::known(second)]
     }
@@ -351,20 +353,25 @@ pub(super) fn kind_of(spec: &Spec) -> &'static ResultKind {
     RESULT_KINDS.iter().find(|kind| spec.has(kind.tables[0].needs)).expect("a point has results")
 }
 
-/// Returns the figure that a search weighs against its aim, in place of traffic or rounds. Refuses to lower rounds whose length
+/// Returns the figure that a search weighs against its goal, in place of traffic or rounds. Refuses to lower rounds whose length
 /// differs between the candidates.
-fn second_figure(trade_off: &TradeOff, spec: &Spec, tuned: &[&Key], aim: Aim) -> Result<Option<&'static str>, String> {
+fn second_figure(
+    trade_off: &TradeOff,
+    spec: &Spec,
+    tuned: &[&Key],
+    goal: Goal,
+) -> Result<Option<&'static str>, String> {
     let lengths_differ = |figure: Figure| {
         let Some(axis) = figure.unit_axis else { return false };
         let having = spec.points().iter().filter(|point| point.axes().contains_key(axis)).count();
         tuned.iter().any(|key| key.coordinate == axis) || (1..spec.points().len()).contains(&having)
     };
-    match aim {
-        Aim::Metric(figure) if lengths_differ(figure) => {
-            Err(format!("the goal {aim} would compare rounds of different lengths: use min-{}", trade_off.time))
+    match goal {
+        Goal::Metric(figure) if lengths_differ(figure) => {
+            Err(format!("the goal {goal} would compare rounds of different lengths: use min-{}", trade_off.time))
         }
-        Aim::Metric(figure) if figure.scale == Scale::Time => Ok(Some(trade_off.cost)),
-        Aim::Metric(figure) if figure.scale == Scale::Bytes => Ok(Some(trade_off.time)),
+        Goal::Metric(figure) if figure.scale == Scale::Time => Ok(Some(trade_off.cost)),
+        Goal::Metric(figure) if figure.scale == Scale::Bytes => Ok(Some(trade_off.time)),
         _ => Ok(lengths_differ(Figure::known(kind_of(spec).delay)).then_some(trade_off.time)),
     }
 }
@@ -375,8 +382,8 @@ fn name_of(set: &str) -> &str {
     key.rsplit('.').next().unwrap_or(key)
 }
 
-fn check(spec: &Spec, tuned: &[&'static Key], overrides: &[String], aim: Aim) -> Result<(), String> {
-    if tuned.is_empty() && !matches!(aim, Aim::Goal(Goal::MaxThroughput)) {
+fn check(spec: &Spec, tuned: &[&'static Key], overrides: &[String], goal: Goal) -> Result<(), String> {
+    if tuned.is_empty() && !matches!(goal, Goal::MaxThroughput) {
         let keys: Vec<String> = example_keys(spec).iter().map(|key| key.full()).collect();
         return Err(format!(
             "the config names no keys to tune: add a line such as `tune = [\"{}\"]` before its first table, or --set \
@@ -387,20 +394,20 @@ fn check(spec: &Spec, tuned: &[&'static Key], overrides: &[String], aim: Aim) ->
     }
     let points = spec.points();
     let protocol = points[0].cluster.protocol;
-    if points[0].is_stream() && (matches!(aim, Aim::Goal(_)) || aim.kind(spec) == Goal::MinTraffic) {
+    if points[0].is_stream() && (!goal.is_lowered() || goal.runs(spec) == RunKind::Trials) {
         return Err(format!(
-            "the goal {aim} does not work with load.stream: `run --set rate=auto --slo SLO` finds the highest rate of each \
+            "the goal {goal} does not work with load.stream: `run --set rate=auto --slo SLO` finds the highest rate of each \
              setting, and goals such as min-p99 or min-fanout work at one rate"
         ));
     }
-    let (fits, other) = match aim.kind(spec) {
-        Goal::MaxThroughput => {
+    let (fits, other) = match goal.runs(spec) {
+        RunKind::Commands => {
             (points[0].has_load(), "commands, which only consensus protocols and baselines have".into())
         }
-        Goal::MinTraffic => (!protocol.orders(), format!("trials, which only {} have", protocols_with_trials())),
+        RunKind::Trials => (!protocol.orders(), format!("trials, which only {} have", protocols_with_trials())),
     };
     if !fits {
-        return Err(format!("the goal {aim} is about {other}: cluster.protocol is \"{protocol}\""));
+        return Err(format!("the goal {goal} is about {other}: cluster.protocol is \"{protocol}\""));
     }
     if let Some(key) = tuned.iter().find(|key| DRIVEN.contains(&key.coordinate)) {
         return Err(format!("{key} is set by the search itself: leave it out of `tune`"));
@@ -435,24 +442,24 @@ fn example_keys(spec: &Spec) -> Vec<&'static Key> {
 }
 
 /// Returns the rate of the config, if the search keeps it.
-fn own_rate(spec: &Spec, aim: Aim) -> Result<Option<f64>, String> {
-    if matches!(aim, Aim::Goal(Goal::MaxThroughput)) && spec.points().iter().any(Point::limits_load) {
+fn own_rate(spec: &Spec, goal: Goal) -> Result<Option<f64>, String> {
+    if matches!(goal, Goal::MaxThroughput) && spec.points().iter().any(Point::limits_load) {
         return Err(format!(
-            "the goal {aim} does not work with `shedding.policy`, whose leader rejects the excess load: use min-p99 \
+            "the goal {goal} does not work with `shedding.policy`, whose leader rejects the excess load: use min-p99 \
              or min-shed"
         ));
     }
-    if let Aim::Metric(figure) = aim {
+    if let Goal::Metric(figure) = goal {
         check_needs(figure, spec)?;
     }
-    if matches!(aim, Aim::Goal(_)) || aim.kind(spec) == Goal::MinTraffic {
+    if !goal.is_lowered() || goal.runs(spec) == RunKind::Trials {
         return Ok(None);
     }
     let is_one = !spec.varied().contains(&RATE.coordinate)
         && spec.values(&RATE).iter().all(|rate| matches!(rate, Value::Number(_)));
     let rate = spec.points()[0].load.arrival.rate().filter(|_| is_one);
     rate.map(Some).ok_or_else(|| {
-        format!("the goal {aim} needs one rate of an open loop: give it by --set arrival=poisson --set rate=RATE")
+        format!("the goal {goal} needs one rate of an open loop: give it by --set arrival=poisson --set rate=RATE")
     })
 }
 
@@ -463,8 +470,7 @@ mod tests {
     fn space(text: &str, set: &[&str]) -> Result<Space, String> {
         let set: Vec<String> = set.iter().map(ToString::to_string).collect();
         let goal = if text.contains("gossip") { Goal::MinTraffic } else { Goal::MaxThroughput };
-        Space::new(&format!("name = 'x'\n{text}"), "x.toml", &set, Aim::Goal(goal), None)
-            .map_err(|error| error.to_string())
+        Space::new(&format!("name = 'x'\n{text}"), "x.toml", &set, goal, None).map_err(|error| error.to_string())
     }
 
     #[test]

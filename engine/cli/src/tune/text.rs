@@ -9,14 +9,14 @@ use quorumbench_harness::text::{digits, thousands};
 
 use super::remarks::Remarks;
 use super::space::Space;
-use super::{Contender, Goal, LoadLevel, Plan, Tradeoff, TuneOutcome, findings};
+use super::{Contender, LoadLevel, Plan, RunKind, Tradeoff, TuneOutcome, findings};
 use quorumbench_analysis::lines::for_terminal;
 use quorumbench_analysis::lists::grouped;
 use quorumbench_analysis::report::cli::report_in;
 
 /// Describes what the search would try.
 pub(super) fn plan(space: &Space, plan: &Plan) -> String {
-    let mut text = format!("{}: {}{}\n", space.spec.name(), space.objective.aim, plan.slo.under());
+    let mut text = format!("{}: {}{}\n", space.spec.name(), space.objective.goal, plan.slo.under());
     for (key, values) in &space.axes {
         let values = values.iter().map(|value| if key.takes_words { format!("[{value}]") } else { value.to_string() });
         let values: Vec<_> = values.collect();
@@ -33,9 +33,9 @@ pub(super) fn plan(space: &Space, plan: &Plan) -> String {
     }
     let (tried, all) = (plan.candidates.len(), space.combinations);
     let thinned = if tried < all { format!(" of {all}, sampled from the grid,") } else { String::new() };
-    let length = match plan.goal {
-        Goal::MaxThroughput => format!("runs of up to {} s", plan.full),
-        Goal::MinTraffic => format!("up to {} trials each", plan.full),
+    let length = match plan.runs {
+        RunKind::Commands => format!("runs of up to {} s", plan.full),
+        RunKind::Trials => format!("up to {} trials each", plan.full),
     };
     let _ = writeln!(
         text,
