@@ -28,7 +28,7 @@ fn events(criterion: &mut Criterion) {
                     seed += 1;
                     let begin = std::time::Instant::now();
                     let outcome =
-                        protocols::run(ProtocolName::Raft, seed, &overrides, None).expect("raft is no baseline");
+                        protocols::run(ProtocolName::RAFT, seed, &overrides, None).expect("raft is no baseline");
                     spent += begin.elapsed();
                     assert!(outcome.failure.is_none());
                     done += outcome.stats.events;

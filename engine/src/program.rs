@@ -2,9 +2,12 @@
 
 use std::process::ExitCode;
 
-use quorumbench_harness::registry::{self, OwnSetting, ProtocolInfo, SettingForm, SystemInfo};
-use quorumbench_harness::spec::kind_of;
-use quorumbench_harness::systems::System;
+use quorumbench_cli::install_families;
+use quorumbench_harness::cluster::Builder;
+use quorumbench_harness::spec::{
+    OwnSetting, ProtocolInfo, ProtocolName, SettingForm, check_name, check_protocol_name, kind_of,
+};
+use quorumbench_harness::systems::{System, SystemInfo};
 use quorumbench_harness::text::console::{exit, fail};
 use quorumbench_harness::text::program;
 use quorumbench_protocols::Protocol;
@@ -35,6 +38,7 @@ pub struct Program {
     name: &'static str,
     version: &'static str,
     infos: Vec<ProtocolInfo>,
+    builders: Vec<(&'static str, Builder)>,
     simulators: Vec<(&'static str, Simulator)>,
     /// The first mistake in the calls so far.
     mistake: Option<String>,
@@ -43,7 +47,7 @@ pub struct Program {
 impl Program {
     /// Creates a program. Its help, its results and its lines to paste have this name and version.
     pub fn new(name: &'static str, version: &'static str) -> Self {
-        Self { name, version, infos: Vec::new(), simulators: Vec::new(), mistake: None }
+        Self { name, version, infos: Vec::new(), builders: Vec::new(), simulators: Vec::new(), mistake: None }
     }
 
     /// Adds a protocol under a name for `cluster.protocol`, with one line on its purpose for `list`. The simulator judges it by
@@ -53,19 +57,22 @@ impl Program {
     /// differ from the names of config tables, and from those of other protocols by more than `-` and `_`.
     pub fn protocol<P: Protocol + Send + 'static>(mut self, name: &'static str, purpose: &'static str) -> Self {
         self.simulators.push((name, Simulator::opaque::<P>()));
+        self.builders.push((name, Builder::of::<P>()));
         self.with(&ProtocolInfo::of::<P>(name, purpose).guest())
     }
 
     /// Adds a protocol as [`protocol`](Self::protocol) does. The simulator checks the properties of its paper too.
     pub fn checked_protocol<P: CheckedProtocol>(mut self, name: &'static str, purpose: &'static str) -> Self {
         self.simulators.push((name, Simulator::of::<P>()));
+        self.builders.push((name, Builder::of::<P>()));
         self.with(&ProtocolInfo::of::<P>(name, purpose).guest())
     }
 
     /// Adds a system under a name for `cluster.protocol`: a key-value service whose members are processes of their own. Its table
     /// has the keys `program`, `args` and `endpoints`.
     pub fn system(self, name: &'static str, purpose: &'static str, adapter: impl System) -> Self {
-        self.with(&ProtocolInfo::of_system(name, purpose, SystemInfo::new(Box::leak(Box::new(adapter)))))
+        let system: &SystemInfo = Box::leak(Box::new(SystemInfo::new(Box::leak(Box::new(adapter)))));
+        self.with(&system.protocol(name, purpose))
     }
 
     /// Declares a key of the protocol or system that was added last, in a table with its name. A list makes it an axis.
@@ -85,11 +92,9 @@ impl Program {
     /// invalid.
     pub fn run(self) -> ExitCode {
         program::set(self.name, self.version);
-        if let Some(mistake) = self.mistake {
+        install_families(self.builders);
+        if let Some(mistake) = self.mistake.or_else(|| self.infos.leak().iter().try_for_each(add).err()) {
             return fail(exit::USAGE, &mistake);
-        }
-        if !registry::add(&self.infos.leak().iter().collect::<Vec<_>>()) {
-            return fail(exit::USAGE, &"a config was read before `Program::run`, which must add its protocols first");
         }
         for (name, simulator) in self.simulators {
             checkers::add(name, simulator);
@@ -98,16 +103,13 @@ impl Program {
     }
 
     fn with(mut self, info: &ProtocolInfo) -> Self {
-        let others: Vec<&ProtocolInfo> = registry::known().into_iter().chain(&self.infos).collect();
-        let checked = registry::check_protocol_name(info.name, &others);
-        self.mistake = self.mistake.or(checked.err().map(|why| format!("the protocol's name {:?} {why}", info.name)));
         self.infos.push(*info);
         self
     }
 
     fn add_setting(&mut self, setting: OwnSetting) -> Result<(), String> {
         let info = self.infos.last_mut().ok_or("belongs to no protocol: call `protocol` before `setting`")?;
-        registry::check_name(setting.name)?;
+        check_name(setting.name)?;
         if info.settings.iter().any(|each| each.name == setting.name) {
             return Err(format!("is taken: {} has declared it already", info.name));
         }
@@ -122,6 +124,13 @@ impl Program {
     }
 }
 
+/// Adds a protocol to those that configs can name.
+fn add(info: &'static ProtocolInfo) -> Result<(), String> {
+    check_protocol_name(info.name).map_err(|why| format!("the protocol's name {:?} {why}", info.name))?;
+    assert!(ProtocolName::add(info), "no config has been read yet");
+    Ok(())
+}
+
 #[cfg(test)]
 #[expect(clippy::disallowed_types, reason = "a program adds some protocol")]
 mod tests {
@@ -134,13 +143,26 @@ mod tests {
     }
 
     #[test]
-    fn a_mistake_in_a_name_or_a_default_names_its_rule() {
+    fn a_mistake_in_a_name_names_its_rule() {
+        install_families(Vec::new());
+        let added = |name| add(&with(name).infos.leak()[0]);
+        assert_eq!(added("a"), Ok(()));
+        for (name, rule) in [
+            ("raft", "is taken by the protocol raft"),
+            ("multi-paxos", "is taken by the protocol multipaxos"),
+            ("etcd", "is taken by the protocol etcd"),
+            ("a", "is taken by the protocol a"),
+            ("load", "is taken by a key or table"),
+            ("replication", "is taken by a key or table"),
+            ("My Raft", "must begin with a small letter"),
+        ] {
+            assert!(added(name).is_err_and(|mistake| mistake.contains(rule)), "{name}");
+        }
+    }
+
+    #[test]
+    fn a_mistake_in_a_setting_names_its_rule() {
         for (program, rule) in [
-            (with("raft"), "is taken by the protocol raft"),
-            (with("multi-paxos"), "is taken by the protocol multipaxos"),
-            (with("a").protocol::<Raft>("a", ""), "is taken by the protocol a"),
-            (with("load"), "is taken by a key or table"),
-            (with("My Raft"), "must begin with a small letter"),
             (with("a").setting("x", "1", "").setting("x", "2", ""), "has declared it already"),
             (with("a").setting("x", "4 apples", ""), "must have the form of"),
             (Program::new("mine", "1").setting("x", "1", ""), "call `protocol` before `setting`"),

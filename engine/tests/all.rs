@@ -18,3 +18,8 @@ mod stores;
 mod support;
 mod systems;
 mod transactions;
+
+#[ctor::ctor]
+fn install_families() {
+    quorumbench_cli::install_families(Vec::new());
+}

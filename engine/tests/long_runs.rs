@@ -74,3 +74,8 @@ fn a_further_second_takes_less_than_two_kibibytes() {
     let per_second = (held_after(110) - held_after(10)) / 100;
     assert!(per_second < 2048, "{per_second} bytes");
 }
+
+#[ctor::ctor]
+fn install_families() {
+    quorumbench_cli::install_families(Vec::new());
+}

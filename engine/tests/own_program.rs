@@ -23,3 +23,8 @@ fn processes_without_the_program_that_serves_them_name_what_to_call() {
     let error = measured.expect_err("nothing can serve").to_string();
     assert!(error.contains(host::version()) && error.contains("`cluster::set_program`"), "{error}");
 }
+
+#[ctor::ctor]
+fn install_families() {
+    quorumbench_cli::install_families(Vec::new());
+}

@@ -54,7 +54,7 @@ impl Defaults {
             let has_default_reads = default_in(run, &keys::FOLLOWERS).is_some();
             let aligned = |(mut at, lines): (Coordinates, Vec<Json>)| {
                 // Before ZAB had the key, its points lacked this coordinate.
-                if lines[0]["axes"]["protocol"] == ProtocolName::Zab.name() && lines[0]["axes"]["mode"] == "index" {
+                if lines[0]["axes"]["protocol"] == ProtocolName::ZAB.name() && lines[0]["axes"]["mode"] == "index" {
                     at.entry(FOLLOWER_READS.into()).or_insert_with(|| (!has_default_reads).to_string());
                 }
                 at.retain(|axis, value| defaults.get(axis.as_str()) != Some(value));
@@ -192,7 +192,7 @@ fn has_large_messages(line: &Json) -> bool {
 /// Returns how a line's protocol behaves by itself: if it has no such key, or the program was older than the key.
 pub(super) fn implied_choice(line: &Json, name: &str) -> Option<&'static str> {
     let protocol = ProtocolName::named(line["axes"]["protocol"].as_str()?)?;
-    let is_zab = protocol == ProtocolName::Zab;
+    let is_zab = protocol == ProtocolName::ZAB;
     match name {
         FOLLOWER_READS if line["axes"]["mode"] == "index" && (is_zab || protocol.has_sync()) => Some("true"),
         FOLLOWER_READS if ["index", "lease"].contains(&line["axes"]["mode"].as_str()?) => Some("false"),

@@ -34,3 +34,9 @@ pub mod uncertain_rates;
 pub mod verdict;
 
 pub use points::amount;
+
+#[cfg(test)]
+#[ctor::ctor]
+fn install_for_tests() {
+    quorumbench_cli::install_families(Vec::new());
+}

@@ -148,7 +148,7 @@ impl Cli {
             Command::Man => Ok(print(&man_page(Self::definition()))),
             Command::Sim(arguments) => return arguments.execute(),
             Command::Node => return child(cluster::node()),
-            Command::Trials => return child(quorumbench_harness::trials::hosts::child()),
+            Command::Trials => return child(quorumbench_harness::families::host_of_trials()),
             Command::Host => return child(remote::host()),
             Command::Count => return child(cluster::counting::serve()),
             Command::Member { run, command } => return child(foreign::member(run, &command)),

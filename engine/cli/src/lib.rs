@@ -11,6 +11,10 @@
 //! | [`schema`] | the JSON schemas of configs and results |
 //! | [`cli`] | the command line |
 
+use quorumbench_harness::cluster::Builder;
+use quorumbench_harness::families::FAMILIES;
+use quorumbench_harness::family::{self, Family};
+
 mod progress;
 
 pub mod run;
@@ -23,3 +27,16 @@ pub mod schema;
 
 #[cfg(feature = "fuzzing")]
 pub mod fuzzing;
+
+/// Installs the built-in families, and the builders of a program's own protocols. Each process calls this once, before it reads a
+/// config or a result.
+pub fn install_families(builders: Vec<(&'static str, Builder)>) {
+    let own: &Family = Box::leak(Box::new(Family { builders: builders.leak(), ..Family::EMPTY }));
+    family::install(FAMILIES.iter().copied().chain([own]));
+}
+
+#[cfg(test)]
+#[ctor::ctor]
+fn install_for_tests() {
+    install_families(Vec::new());
+}

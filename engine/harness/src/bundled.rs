@@ -3,8 +3,9 @@
 use std::borrow::Cow;
 use std::fmt::Write as _;
 use std::path::Path;
+use std::sync::LazyLock;
 
-use crate::registry;
+use crate::installed::Installed;
 use crate::sorting::SharedSort;
 use crate::spec::{
     ArrivalName, BundledSystem, Emulation, MachineName, ProtocolName, Spec, SpecError, TRANSPORTS, nearest, question,
@@ -118,7 +119,10 @@ const EXTENSION: &str = ".toml";
 const MAX_NAMES: usize = 4;
 
 /// The bundled configs.
-pub const CONFIGS: &[BundledConfig] = registry::CONFIGS;
+pub static CONFIGS: LazyLock<Vec<BundledConfig>> =
+    LazyLock::new(|| SUBJECTS.iter().flat_map(|(_, configs)| *configs).copied().collect());
+/// The same, under the words by which `quorumbench list all` groups them.
+pub static SUBJECTS: Installed<(&str, &[BundledConfig])> = Installed::empty();
 
 /// Includes the configs of `bench-configs/` that have these names.
 macro_rules! configs {
@@ -162,7 +166,7 @@ pub fn overview() -> String {
 /// Returns the text that `quorumbench list all` prints.
 pub fn list() -> String {
     let mut text = "Bundled configs by subject, and their times on two cores\n\n".to_owned();
-    for (subject, configs) in registry::subjects().filter(|(_, configs)| !configs.is_empty()) {
+    for (subject, configs) in SUBJECTS.iter() {
         text += &config_section(&format!("{subject}:"), configs.iter());
     }
     let mut section = |title: &str, entries: &[(&str, &str)]| text += &two_columns(title, entries);
@@ -221,7 +225,7 @@ mod tests {
         let listed: BTreeSet<_> =
             CONFIGS.iter().map(|config| config.path.trim_start_matches("bench-configs/").to_owned()).collect();
         assert_eq!(files, listed);
-        for config in CONFIGS {
+        for config in CONFIGS.iter() {
             assert!(question(config.text).is_some_and(|question| question.contains('?')), "{}", config.path);
             assert!(config.takes().is_some(), "{} does not say how long it takes", config.path);
         }

@@ -53,9 +53,15 @@ pub mod runner;
 pub mod trials;
 
 pub mod families;
-pub mod registry;
-mod released;
+pub mod family;
+pub mod installed;
 
 #[cfg(feature = "fuzzing")]
 pub use families::fuzzing;
 pub use families::{simulated, systems};
+
+#[cfg(test)]
+#[ctor::ctor]
+fn install_for_tests() {
+    family::install(families::FAMILIES.iter().copied());
+}

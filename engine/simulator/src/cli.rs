@@ -245,7 +245,7 @@ impl SimArgs {
     /// Returns the protocols and clusters through which the seeds rotate.
     fn clusters(&self) -> Result<Vec<Checked>, String> {
         let Some(path) = &self.config else {
-            return self.drawn(self.protocol.unwrap_or(ProtocolName::ALL[0]));
+            return self.drawn(self.protocol.unwrap_or(ProtocolName::RAFT));
         };
         let spec = bundled::load(path, &self.overrides).map_err(|error| error.to_string())?;
         self.clusters_of(&spec.points()).map_err(|why| format!("{}: {why}", path.display()))
@@ -434,7 +434,7 @@ mod tests {
 
     #[test]
     fn the_replay_command_asks_for_the_same_world() {
-        let clusters = [Checked { protocol: ProtocolName::Raft, settings: Settings::default(), cluster: None }];
+        let clusters = [Checked { protocol: ProtocolName::RAFT, settings: Settings::default(), cluster: None }];
         for command in [
             "quorumbench sim --protocol raft --seed 42",
             "quorumbench sim --protocol raft --seed 7 --without loss --without crash --length 12",

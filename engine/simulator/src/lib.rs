@@ -27,9 +27,9 @@
 //! use quorumbench_simulator::{ScenarioOverrides, protocols};
 //! use quorumbench_harness::spec::ProtocolName;
 //!
-//! let outcome = protocols::run(ProtocolName::Raft, 1, &ScenarioOverrides::default(), None).expect("raft is no floor");
+//! let outcome = protocols::run(ProtocolName::RAFT, 1, &ScenarioOverrides::default(), None).expect("raft is no floor");
 //! assert_eq!(outcome.failure, None);
-//! assert_eq!(Some(outcome), protocols::run(ProtocolName::Raft, 1, &ScenarioOverrides::default(), None));
+//! assert_eq!(Some(outcome), protocols::run(ProtocolName::RAFT, 1, &ScenarioOverrides::default(), None));
 //! ```
 
 pub mod checkers;
@@ -80,3 +80,9 @@ pub use world::{PerMode, Stats, World};
 pub use quorumbench_node::virtual_time::disk::DiskOptions;
 pub use quorumbench_node::virtual_time::fault::{Injected, PerFault, SimFault, Strength};
 pub use quorumbench_node::virtual_time::network::LinkOptions;
+
+#[cfg(test)]
+#[ctor::ctor]
+fn install_for_tests() {
+    quorumbench_cli::install_families(Vec::new());
+}

@@ -1,6 +1,6 @@
 //! A short simulation without faults, which tells whether a protocol from elsewhere can be measured.
 
-use quorumbench_harness::registry;
+use quorumbench_harness::family;
 use quorumbench_harness::spec::{Point, ReadsMode};
 use quorumbench_harness::text::console::note;
 use quorumbench_node::virtual_time::fault::SimFault;
@@ -17,7 +17,7 @@ const SEED: u64 = 1;
 
 /// Says why a point cannot run with this build or on this machine.
 pub fn lacks(point: &Point) -> Option<String> {
-    let refusal = registry::families().find_map(|family| (family.preflight)(point).err());
+    let refusal = family::families().find_map(|family| (family.preflight)(point).err());
     refusal.or_else(|| point.cluster.protocol.info().missing())
 }
 

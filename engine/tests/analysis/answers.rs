@@ -429,7 +429,7 @@ fn a_tripled_outage_fails_a_comparison_and_shows_in_histories_and_exports() {
 #[test]
 #[ignore = "long unless optimised"]
 fn every_bundled_config_asks_for_figures_by_axes_that_it_varies() {
-    for config in CONFIGS {
+    for config in CONFIGS.iter() {
         let spec = Spec::parse(config.text, config.path, &[]).expect("valid");
         let question = &spec.resolved()["question"];
         assert!(question["figures"][0].is_string(), "{}", config.path);

@@ -158,7 +158,7 @@ fn list_explains_a_key_and_a_bare_name_is_a_config() {
 #[ignore = "long unless optimised"]
 fn a_dry_run_of_any_bundled_config_fits_a_screen() {
     let desk = Desk::new("");
-    for config in CONFIGS {
+    for config in CONFIGS.iter() {
         let said = desk.run(&["run", config.name(), "--dry-run"]);
         assert!(said.code == Some(0) && said.out.lines().count() <= 24, "{}", said.out);
     }

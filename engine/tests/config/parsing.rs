@@ -31,7 +31,7 @@ fn defaults_are_the_documented_ones() {
     let spec = spec("name = 'x'", &[]);
     let [point] = &spec.points()[..] else { panic!("one point") };
     let cluster = &point.cluster;
-    assert_eq!((cluster.protocol, cluster.replicas), (ProtocolName::Raft, 3));
+    assert_eq!((cluster.protocol, cluster.replicas), (ProtocolName::RAFT, 3));
     assert!(cluster.transport.is_tcp() && cluster.machine == MachineName::Null);
     assert_eq!((cluster.wait, cluster.bind.to_string().as_str(), cluster.base_port), (Wait::Block, "127.0.0.1", 0));
     assert_eq!((cluster.election_timeout.as_millis(), cluster.heartbeat.as_millis()), (300, 50));

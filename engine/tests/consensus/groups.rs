@@ -71,7 +71,15 @@ fn checked(set: &[&str], faults: &[Fault]) -> (Measured, Trace) {
 #[test]
 #[ignore = "long"]
 fn every_group_holds_under_every_protocol_and_on_every_transport() {
-    let ordered = ProtocolName::ALL.iter().filter(|protocol| protocol.orders() && !protocol.merges());
+    let ordered = [
+        ProtocolName::RAFT,
+        ProtocolName::MULTIPAXOS,
+        ProtocolName::ZAB,
+        ProtocolName::PAXOS,
+        ProtocolName::ECHO,
+        ProtocolName::STAR,
+    ]
+    .iter();
     for protocol in ordered.map(|protocol| format!("protocol={protocol}")) {
         for transport in ["transport=mem", "transport=sim", "transport=uring"] {
             if transport != "transport=uring" || uring_works() {

@@ -29,7 +29,15 @@ struct Arithmetic {
 
 /// The protocols that order commands.
 fn protocols() -> impl Iterator<Item = ProtocolName> {
-    ProtocolName::ALL.iter().copied().filter(|protocol| protocol.orders() && !protocol.merges())
+    [
+        ProtocolName::RAFT,
+        ProtocolName::MULTIPAXOS,
+        ProtocolName::ZAB,
+        ProtocolName::PAXOS,
+        ProtocolName::ECHO,
+        ProtocolName::STAR,
+    ]
+    .into_iter()
 }
 
 /// Returns the formulas for a protocol.
@@ -41,16 +49,16 @@ fn protocols() -> impl Iterator<Item = ProtocolName> {
 /// sends to all replicas. Multi-Paxos gains nothing from accepting slots out of order, because all transports keep a
 /// group's messages in order. An election adds two to four round trips to the downtime.
 fn arithmetic(protocol: ProtocolName) -> Arithmetic {
-    match protocol {
+    match protocol.name() {
         // An election starts at the first of n - 1 timeouts, each drawn between one and two.
-        ProtocolName::Raft => Arithmetic {
+        "raft" => Arithmetic {
             messages: formula!(|n, w| (n - 1.0) * (1.0 + 1.0 / w)),
             bodies: formula!(|n, _w| n - 1.0),
             round_trips: formula!(|_n, _w| 1.0),
             silence: Some(formula!(|n, _w| 1.0 + 1.0 / n)),
         },
         // An accept with the last decision, and its answer. Election timeouts are drawn as in Raft.
-        ProtocolName::MultiPaxos => Arithmetic {
+        "multipaxos" => Arithmetic {
             messages: formula!(|n, w| (n - 1.0) * (1.0 + 1.0 / w)),
             bodies: formula!(|n, _w| n - 1.0),
             round_trips: formula!(|_n, _w| 1.0),
@@ -58,38 +66,32 @@ fn arithmetic(protocol: ProtocolName) -> Arithmetic {
         },
         // A proposal, its acknowledgement, and a separate COMMIT. A node that looks for a leader waits for one fixed
         // timeout, and then for a heartbeat, in which a better vote may arrive.
-        ProtocolName::Zab => Arithmetic {
+        "zab" => Arithmetic {
             messages: formula!(|n, w| (n - 1.0) * (1.0 + 2.0 / w)),
             bodies: formula!(|n, _w| n - 1.0),
             round_trips: formula!(|_n, _w| 1.0),
             silence: Some(formula!(|_n, _w| 1.0 + 1.0 / 10.0)),
         },
         // Prepare, promise, accept, accepted, and the decision: any proposer repeats them for each slot.
-        ProtocolName::Paxos => Arithmetic {
+        "paxos" => Arithmetic {
             messages: formula!(|n, _w| 5.0 * (n - 1.0)),
             bodies: formula!(|n, _w| n - 1.0),
             round_trips: formula!(|_n, _w| 2.0),
             silence: Some(formula!(|_n, _w| 0.0)),
         },
-        ProtocolName::Echo => Arithmetic {
+        "echo" => Arithmetic {
             messages: formula!(|_n, _w| 0.0),
             bodies: formula!(|_n, _w| 0.0),
             round_trips: formula!(|_n, _w| 0.0),
             silence: None,
         },
-        ProtocolName::Star => Arithmetic {
+        "star" => Arithmetic {
             messages: formula!(|n, w| (n - 1.0) * (1.0 + 1.0 / w)),
             bodies: formula!(|n, _w| n - 1.0),
             round_trips: formula!(|_n, _w| 1.0),
             silence: None,
         },
-        ProtocolName::CrdtStore
-        | ProtocolName::GossipStore
-        | ProtocolName::Gossip
-        | ProtocolName::Swim
-        | ProtocolName::Crdt
-        | ProtocolName::Database => unreachable!("it orders nothing"),
-        ProtocolName::Registered(_) => unreachable!("it is none of `ProtocolName::ALL`"),
+        other => unreachable!("{other} has no formulas"),
     }
 }
 
@@ -166,7 +168,7 @@ fn messages_bytes_and_round_trips_are_what_the_papers_say() {
 #[test]
 fn a_notice_of_each_commit_costs_every_protocol_the_same() {
     let points = run_spec(&steady(1, "500ms", "immediate")).points();
-    for protocol in [ProtocolName::Raft, ProtocolName::MultiPaxos, ProtocolName::Zab, ProtocolName::Star] {
+    for protocol in [ProtocolName::RAFT, ProtocolName::MULTIPAXOS, ProtocolName::ZAB, ProtocolName::STAR] {
         for replicas in REPLICAS {
             let messages = point(&points, protocol, replicas).cost.messages_per_slot.expect("slots");
             assert_agree(messages, 3.0 * (replicas - 1) as f64);
@@ -182,8 +184,8 @@ fn waiting_batches_piggyback_decisions() {
     for replicas in REPLICAS {
         let messages = |protocol| point(&points, protocol, replicas).cost.messages_per_slot.expect("slots");
         let computed = |protocol| (arithmetic(protocol).messages.of)(replicas as f64, WINDOW as f64);
-        assert_agree(messages(ProtocolName::MultiPaxos), computed(ProtocolName::Raft));
-        assert_agree(messages(ProtocolName::Zab), computed(ProtocolName::Zab));
+        assert_agree(messages(ProtocolName::MULTIPAXOS), computed(ProtocolName::RAFT));
+        assert_agree(messages(ProtocolName::ZAB), computed(ProtocolName::ZAB));
     }
 }
 
@@ -217,7 +219,7 @@ fn competing_proposers_take_rounds() {
             let (rounds, messages) = (cost.rounds_per_slot.expect("slots"), cost.messages_per_slot.expect("slots"));
             if proposers == 1 {
                 assert_agree(rounds, 1.0);
-                assert_agree(messages, (arithmetic(ProtocolName::Paxos).messages.of)(5.0, 1.0));
+                assert_agree(messages, (arithmetic(ProtocolName::PAXOS).messages.of)(5.0, 1.0));
             } else {
                 assert!(rounds > 1.0, "{proposers} proposers that wait {backoff} never met");
             }

@@ -97,7 +97,7 @@ fn any_node_answers_over_tcp() {
 #[ignore = "long"]
 fn the_simulator_checks_observers_forwarding_and_follower_reads_together() {
     let overrides = ScenarioOverrides { reads: Some(ReadsMode::Index), length: Some(20), ..Default::default() };
-    for protocol in [ProtocolName::Raft, ProtocolName::MultiPaxos] {
+    for protocol in [ProtocolName::RAFT, ProtocolName::MULTIPAXOS] {
         let abilities = protocols::abilities(protocol).expect("it has a log");
         let drawn = (1..1000).map(|seed| Scenario::draw(seed, &overrides, &abilities));
         let mut reads = 0;

@@ -12,7 +12,7 @@ use crate::support::set_arguments;
 #[ignore = "long"]
 fn no_bundled_config_raises_a_failing_warning_that_it_does_not_provoke() {
     let mut alarms = Vec::new();
-    for config in CONFIGS {
+    for config in CONFIGS.iter() {
         // Some configs need a library or a described system.
         let Ok(spec) = Spec::parse(config.text, config.name(), &[]) else { continue };
         let points = spec.points();

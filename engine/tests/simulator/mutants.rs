@@ -115,7 +115,7 @@ fn a_list_that_would_plant_nothing_is_refused() {
 }
 
 fn is_of_swim(mutant: Mutant) -> bool {
-    mutant.protocol() == ProtocolName::Swim.name()
+    mutant.protocol() == "swim"
 }
 
 #[test]

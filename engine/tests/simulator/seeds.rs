@@ -78,7 +78,7 @@ fn raft_survives_and_every_fault_is_injected() {
 #[test]
 #[ignore = "long"]
 fn a_hundred_seeds_reach_several_groups_and_thousands_of_bursts() {
-    for protocol in [ProtocolName::Raft, ProtocolName::MultiPaxos, ProtocolName::Zab] {
+    for protocol in [ProtocolName::RAFT, ProtocolName::MULTIPAXOS, ProtocolName::ZAB] {
         let mut coverage = Coverage::default();
         for seed in 1..=100 {
             let (outcome, reached) =
@@ -109,7 +109,7 @@ fn a_hundred_seeds_reach_several_groups_and_thousands_of_bursts() {
 #[ignore = "long"]
 fn abandoned_commands_have_unknown_outcomes_and_some_take_effect() {
     let overrides = ScenarioOverrides { strong: vec![SimFault::ClientGivesUp], ..ScenarioOverrides::default() };
-    for protocol in [ProtocolName::Raft, ProtocolName::MultiPaxos, ProtocolName::Zab, ProtocolName::Paxos] {
+    for protocol in [ProtocolName::RAFT, ProtocolName::MULTIPAXOS, ProtocolName::ZAB, ProtocolName::PAXOS] {
         let (mut unknown, mut happened) = (0, 0);
         let run = |seed| protocols::run(protocol, seed, &overrides, None).expect("no baseline");
         run_many(1, 20, 2, &|| true, run, &mut |outcome| {

@@ -157,7 +157,7 @@ impl<'a> Study<'a> {
 /// that are reached leaves the cost. If all settings that meet the SLO tie by that metric, the main one decides.
 pub(super) fn deciding(metrics: &[Cells<'_>], question: &Question, limits: Option<&Limits>) -> usize {
     let limited: Vec<Figure> = limits.into_iter().flat_map(Limits::figures).collect();
-    let trade_off = metrics[0].layout.family.trade_off();
+    let trade_off = metrics[0].layout.family.trade_off.as_ref();
     let has_order = !question.figures.is_empty() || metrics[0].layout.family.key != COMMANDS.key;
     let is_settled =
         |figure: Figure| limited.contains(&figure) && (has_order || figure.is_share() && !figure.more_is_better);

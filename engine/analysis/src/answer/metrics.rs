@@ -1,8 +1,8 @@
 //! The metrics of an answer: those of the question, or else the usual ones for its axes, its faults and its SLO.
 
+use quorumbench_harness::family;
 use quorumbench_harness::fault_kinds::FaultEffect;
 use quorumbench_harness::figures::{Combine, Figure};
-use quorumbench_harness::registry;
 use quorumbench_harness::spec::{MAX_FIGURES, Question};
 
 use super::cells::{DOWNTIME, Layout};
@@ -67,8 +67,8 @@ impl Layout<'_> {
             _ => name,
         });
         let (of_faults, others): (Vec<_>, Vec<_>) = main.map(Figure::known).partition(|figure| figure.is_of_faults());
-        let is_here = |family: &&registry::Family| family.tables.iter().flat_map(|table| table.figures).any(has);
-        let own = registry::families().filter(is_here).flat_map(|family| family.main).map(|name| Figure::known(name));
+        let is_here = |family: &&family::Family| family.tables.iter().flat_map(|table| table.figures).any(has);
+        let own = family::families().filter(is_here).flat_map(|family| family.main).map(|name| Figure::known(name));
         let has_it = |(code, _): &(&str, &str)| points.iter().any(|point| problems::has(point, code));
         let of_warnings = MEASURES.into_iter().filter(has_it).map(|(_, name)| Figure::known(name));
         let varies = |axis: &str| self.axes.iter().any(|it| it.name == axis && it.varies(&points));
@@ -132,7 +132,7 @@ impl Layout<'_> {
     /// Returns a figure, or the one that stands in for it because it does not compare between these points.
     fn comparable(&self, figure: Figure, points: &[&Point]) -> Figure {
         let differs = |axis| points.iter().any(|point| point.axis(axis) != points[0].axis(axis));
-        match self.family.trade_off() {
+        match self.family.trade_off.as_ref() {
             Some(trade_off) if figure.unit_axis.is_some_and(differs) => {
                 // A run that did not measure the time still has that of its rounds.
                 let time = Figure::known(trade_off.time);

@@ -78,7 +78,7 @@ impl Answer {
         let cells = parts.iter().flatten().flat_map(documents).collect();
         let mut figures: Vec<Figure> = parts.iter().flatten().map(|cells| cells.figure).collect();
         let is_replaced = |figure: &Figure| {
-            let mut trade_offs = groups.iter().filter_map(|group| group.family.trade_off());
+            let mut trade_offs = groups.iter().filter_map(|group| group.family.trade_off.as_ref());
             trade_offs.any(|it| it.cost_while_spreading == figure.name && figures.contains(&Figure::known(it.cost)))
         };
         let is_absent = |figure: &&Figure| !figures.contains(figure) && !is_replaced(figure) && !parts.is_empty();

@@ -128,7 +128,7 @@ pub(crate) fn usual_metrics(runs: &[StoredRun], have_other_settings: bool) -> Ve
     let is_priced = have_other_settings
         && runs.iter().flat_map(|run| run.points.keys()).all(|at| at.get(WORLD).is_some_and(|it| it == "virtual"));
     let is_usual = |metric: Metric| metric.by_default && !(is_priced && metric.name == "cpu");
-    Metric::with_percentiles(&Metric::ALL, &asked)
+    Metric::with_percentiles(&Metric::all().collect::<Vec<_>>(), &asked)
         .into_iter()
         .filter(|&metric| is_usual(metric) || asked.contains(&metric) || is_loss_or_violation(metric, runs))
         .collect()

@@ -78,7 +78,7 @@ impl<'a> Pair<'a> {
     /// Returns the metric that replaces a cost over the length of a trial, if that length differs between the runs.
     fn stand_in(&self, metric: Metric) -> Option<Metric> {
         let trade_off =
-            ResultKind::of(self.new.first()?).trade_off().filter(|it| it.cost_while_spreading == metric.name)?;
+            ResultKind::of(self.new.first()?).trade_off.as_ref().filter(|it| it.cost_while_spreading == metric.name)?;
         let per_trial = Metric::known(SENT_BYTES);
         let length_s = |lines: &[Json]| {
             let lengths: Vec<_> =

@@ -64,7 +64,8 @@ impl ExportArgs {
             ));
         }
         let named = Figure::all().filter(|figure| self.metrics.contains(figure));
-        let named = named.chain(self.metrics.iter().copied().filter(|figure| !Figure::ALL.contains(figure)));
+        let named =
+            named.chain(self.metrics.iter().copied().filter(|figure| !Figure::all().any(|each| each == *figure)));
         let mut paths = results::runs_in(&self.runs);
         if !self.format.takes_several() {
             // An interleaved run is represented by its new build.

@@ -30,7 +30,7 @@ pub(super) fn csv(runs: &[StoredRun], metrics: &[Metric]) -> Vec<ExportFile> {
 /// Returns the wide form for spreadsheets: a line for each point, with a column for each metric. No
 /// file if there are no figures.
 pub fn wide(runs: &[StoredRun]) -> Vec<ExportFile> {
-    wide_of(runs, &Metric::ALL)
+    wide_of(runs, &Metric::all().collect::<Vec<_>>())
 }
 
 pub(super) fn wide_of(runs: &[StoredRun], metrics: &[Metric]) -> Vec<ExportFile> {

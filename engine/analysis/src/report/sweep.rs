@@ -88,7 +88,7 @@ impl<'a> Sweep<'a> {
 
     /// Returns the section with the family's time over its cost. Lines run along the axes that trade one for the other.
     pub(super) fn trade_off(&self, layout: &mut PageLayout) -> Option<Section> {
-        let trade_off = self.group.family.trade_off()?;
+        let trade_off = self.group.family.trade_off.as_ref()?;
         let mut along: Vec<_> =
             self.quantities.iter().filter(|quantity| trade_off.axes.contains(&quantity.name)).collect();
         if along.is_empty() {

@@ -1,7 +1,7 @@
 //! Tables of figures, with a row for each point or fault.
 
+use quorumbench_harness::family;
 use quorumbench_harness::figures::{self, Figure, IN_REPORTS};
-use quorumbench_harness::registry;
 use quorumbench_harness::results::PointWarning;
 use quorumbench_harness::sorting::SharedSort;
 use quorumbench_harness::text::joined;
@@ -56,7 +56,7 @@ fn heading(group: &Group, table: &figures::Table) -> (&'static str, &'static str
     if table.section == OF_FAULTS {
         return ("faults", "Faults");
     }
-    let family = registry::families().find(|family| family.tables.iter().any(|own| own.section == table.section));
+    let family = family::families().find(|family| family.tables.iter().any(|own| own.section == table.section));
     (table.section, family.map_or(group.family.title, |family| family.title))
 }
 
@@ -68,7 +68,8 @@ fn filled(group: &Group, precedence: &Precedence, table: &figures::Table) -> Opt
     let has_theory = |figure: Figure| rows.iter().any(|row| row.point.theory(figure).is_some());
     let mut figures = columns(table, &rows, asked, IN_REPORTS);
     figures.retain(|figure| {
-        asked.contains(figure) || !rows.iter().all(|row| figure.repeats_any(&Figure::ALL, &row.point.lines[0]))
+        asked.contains(figure)
+            || !rows.iter().all(|row| figure.repeats_any(&Figure::all().collect::<Vec<_>>(), &row.point.lines[0]))
     });
     figures.first()?;
     figures.shared_sort_by_key(|figure| asked.iter().position(|each| each == figure).unwrap_or(usize::MAX));

@@ -3,8 +3,8 @@
 use std::fmt::Write as _;
 
 use quorumbench_harness::diagnosis::warnings::{GENERATOR_LIMITED, NOT_LINEARIZABLE, UNCHECKED};
+use quorumbench_harness::family::{self, Checked};
 use quorumbench_harness::figures::Figure;
-use quorumbench_harness::registry::{self, Checked};
 use quorumbench_harness::results::{Percentiles, PointRecord, PointWarning, WORLD};
 use quorumbench_harness::text::prefix;
 use quorumbench_harness::text::terminal::wrap;
@@ -159,7 +159,7 @@ pub(super) fn say_checked(rows: &[&Point], say: &mut dyn FnMut(&str)) {
 pub(crate) fn checked(runs: &[&PointRecord]) -> Option<Checked> {
     let is_violated = |run: &&&PointRecord| run.is_warned(NOT_LINEARIZABLE);
     match runs.iter().filter(is_violated).count() {
-        0 => registry::families().find_map(|family| (family.checked)(runs)),
+        0 => family::families().find_map(|family| (family.checked)(runs)),
         violated => Some(Checked {
             properties: format!("{violated} of {} are not linearizable, which their settings allow", runs.len()),
             is_linearizable: false,

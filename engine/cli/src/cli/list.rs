@@ -99,7 +99,7 @@ fn search(word: &str) -> Option<String> {
     }
     let is_found = |text: &str| stems(text).windows(wanted.len()).any(|words| words == wanted);
     let mut configs = Vec::new();
-    for config in bundled::CONFIGS {
+    for config in bundled::CONFIGS.iter() {
         let mut comments = config.text.lines().take_while(|line| line.starts_with('#'));
         if is_found(config.name()) || comments.any(is_found) {
             configs.push((config.name().to_owned(), question(config.text).unwrap_or_default()));

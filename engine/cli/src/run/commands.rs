@@ -7,9 +7,9 @@ use quorumbench_harness::check::witness::{Claim, Trace, WitnessViolation};
 use quorumbench_harness::cluster::{self, Connections, DriveError, Extras, Measured, Phase};
 use quorumbench_harness::diagnosis::doubts::Repetition;
 use quorumbench_harness::diagnosis::warnings::{LIVELOCK, NOT_LINEARIZABLE, NOTHING_PROMISED, UNCHECKED, VIOLATED};
+use quorumbench_harness::family::{self, Findings};
 use quorumbench_harness::host;
 use quorumbench_harness::host::instructions::Instructions;
-use quorumbench_harness::registry::{self, Findings};
 use quorumbench_harness::results::searched::SearchedCurve;
 use quorumbench_harness::results::{
     Bottleneck, ByOperation, ByRegion, FamilyParts, OwnCount, PointRecord, PointWarning, Resource, StorageStats,
@@ -28,12 +28,12 @@ use crate::run::hosts::run_of;
 
 /// Returns the runner of a point: that of a family, or else the one with clients and a cluster.
 pub(super) fn runner_of(point: &Point) -> &'static dyn Runner {
-    registry::families().find_map(|family| (family.runner)(point)).unwrap_or(&Commands)
+    family::families().find_map(|family| (family.runner)(point)).unwrap_or(&Commands)
 }
 
 /// Returns whether a point has clients and a cluster in virtual time. Such a point takes one core, and others do not disturb it.
 pub(crate) fn is_virtual(point: &Point) -> bool {
-    point.is_virtual() && registry::families().all(|family| (family.runner)(point).is_none())
+    point.is_virtual() && family::families().all(|family| (family.runner)(point).is_none())
 }
 
 struct Commands;
@@ -244,7 +244,7 @@ fn examine(
 ) -> Result<(FamilyParts, Findings), WitnessViolation> {
     let mut parts = FamilyParts::default();
     let mut sum = Findings::default();
-    for part in registry::families().flat_map(|family| family.parts) {
+    for part in family::families().flat_map(|family| family.parts) {
         let Some(findings) = (part.of)(point, measured, check)? else { continue };
         parts.add(part.key, findings.value);
         sum.warnings.extend(findings.warnings);
@@ -268,7 +268,7 @@ fn examine(
             }
             Err(violation) => return Err(violation),
         }
-        registry::families().try_for_each(|family| (family.check)(point, measured))?;
+        family::families().try_for_each(|family| (family.check)(point, measured))?;
     }
     Ok((parts, sum))
 }

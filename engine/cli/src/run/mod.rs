@@ -206,7 +206,7 @@ mod tests {
         assert_eq!(plan.len(), 36);
         for (index, group) in plan.chunks(3).enumerate() {
             let protocols: Vec<_> = group.iter().map(|point_run| points[point_run.point].cluster.protocol).collect();
-            let expected = [ProtocolName::Echo, ProtocolName::Star, ProtocolName::Raft];
+            let expected = [ProtocolName::ECHO, ProtocolName::STAR, ProtocolName::RAFT];
             assert_eq!(protocols, expected, "baselines come before what stands on them");
             assert!(group.iter().all(|point_run| point_run.repetition == index / 3), "repetition by repetition");
             let arrival = |point_run: &PointRun| points[point_run.point].load.arrival;

@@ -4,17 +4,17 @@ use std::io::ErrorKind;
 
 use quorumbench_harness::figures::Needs;
 use quorumbench_harness::spec::{Emulation, Placement, Point, Spec};
-use quorumbench_harness::{registry, remote};
+use quorumbench_harness::{family, remote};
 use quorumbench_transports::socket;
 
 /// Returns the notes for the manifest and the terminal, a line each.
 pub(crate) fn notes(spec: &Spec) -> Vec<String> {
-    shared_notes(spec).chain(registry::families().flat_map(|family| (family.run_notes)(spec))).collect()
+    shared_notes(spec).chain(family::families().flat_map(|family| (family.run_notes)(spec))).collect()
 }
 
 /// Returns the notes before a search over a config, given the heaviest run of each candidate.
 pub(crate) fn search_notes(spec: &Spec, candidates: &[Spec]) -> Vec<String> {
-    shared_notes(spec).chain(registry::families().flat_map(|family| (family.search_notes)(candidates))).collect()
+    shared_notes(spec).chain(family::families().flat_map(|family| (family.search_notes)(candidates))).collect()
 }
 
 fn shared_notes(spec: &Spec) -> impl Iterator<Item = String> {

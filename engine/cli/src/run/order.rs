@@ -62,7 +62,7 @@ impl RunOrder {
                 seeds.fork(if is_shared { 0 } else { places[index] as u64 })
             };
             let rank = match point.cluster.protocol {
-                ProtocolName::Echo => 0,
+                protocol if protocol == ProtocolName::ECHO => 0,
                 protocol => 1 + u8::from(!protocol.is_floor()),
             };
             ordered.push(OrderedPoint { seeds, rank, label: is_shared.then(|| label(&point.axes(), &varied)) });

@@ -40,7 +40,7 @@ fn set_window(request: &mut Request, spec: &Spec) {
 
 /// Returns the metric that a search of gossip weighed against its goal, if today's rules might choose another.
 fn second_metric(stored: &Json, request: &Request, spec: &Spec) -> Option<&'static str> {
-    let trade_off = kind_of(spec).trade_off().filter(|_| request.runs == RunKind::Trials)?;
+    let trade_off = kind_of(spec).trade_off.as_ref().filter(|_| request.runs == RunKind::Trials)?;
     let goal = request.lowered.as_deref().map(Goal::parse).transpose().ok()?;
     if stored["knows_trade_offs"] != true {
         return Some(if goal.is_some() { "traffic" } else { "rounds_mean" });

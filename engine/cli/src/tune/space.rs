@@ -71,7 +71,7 @@ impl Space {
         if !tuned.iter().any(|key| is_lowered(key)) {
             tuned.extend(lowered);
         }
-        let trade_off = kind_of(&spec).trade_off();
+        let trade_off = kind_of(&spec).trade_off.as_ref();
         let traded = if let (Some(trade_off), Goal::Metric(_)) = (trade_off, goal) { trade_off.axes } else { &[] };
         if tuned.is_empty() {
             tuned.extend(Spec::keys().iter().filter(|key| traded.contains(&key.coordinate) && spec.uses(key)));
@@ -345,7 +345,8 @@ const MIN_REPETITIONS: usize = 5;
 
 /// Returns the cost that a search lowers in place of one that a slower spread would lower too.
 pub(super) fn fair_cost(figure: Figure, spec: &Spec) -> Option<Figure> {
-    let trade_off = kind_of(spec).trade_off().filter(|trade_off| trade_off.cost_while_spreading == figure.name)?;
+    let trade_off =
+        kind_of(spec).trade_off.as_ref().filter(|trade_off| trade_off.cost_while_spreading == figure.name)?;
     Some(Figure::known(trade_off.cost))
 }
 

@@ -26,10 +26,11 @@ use quorumbench_transports::socket;
 
 use crate::host;
 use crate::packets::Network;
-use crate::registry::SystemInfo;
 use crate::remote;
+use crate::spec::SystemFacts;
 use crate::spec::{Placement, Point, ProtocolName, Run};
 use crate::text::{program, thousands};
+use faults::running::SYSTEM_RUNNER;
 
 pub use crate::spec::{Fault, FaultKind, Target};
 
@@ -50,10 +51,11 @@ use conductor::conduct;
 pub use faults::OBSERVED;
 pub use faults::downtime::LongestWait;
 use faults::running::Cluster;
-pub(crate) use faults::running::StartCluster;
+
+pub use faults::running::SystemRunner;
 pub use faults::{FaultReport, Side, SplitReport};
 pub use measured::Measured;
-pub(crate) use nodes::build::Builder;
+pub use nodes::build::Builder;
 pub use nodes::footprint::Footprint;
 pub use nodes::groups::{Groups, is_reachability, split};
 pub use nodes::layout::CpuLayout;
@@ -135,7 +137,7 @@ pub fn measure(
         progress(Phase::Starting);
         !interrupted.load(Ordering::Relaxed)
     };
-    let system = point.cluster.protocol.info().system;
+    let system = SYSTEM_RUNNER.first().filter(|_| point.cluster.protocol.is_system());
     let run = system.map_or(Ok(run), |info| (info.fit)(point, run, goes_on))?;
     let mut cluster: Box<dyn Cluster> = match system {
         Some(info) => (info.start)(point, run, &setups, &control, network, goes_on)?,
@@ -202,7 +204,7 @@ pub(crate) fn feed_replica(point: &Point, frames: &[quorumbench_protocols::Frame
 /// Adds the causes that only a protocol from elsewhere has to a lack of answers.
 fn of_guest(protocol: ProtocolName, error: DriveError) -> DriveError {
     match (&error, protocol.info().system) {
-        (DriveError::NoAnswer { waited }, Some(SystemInfo { connections_key: Some(key), .. })) => {
+        (DriveError::NoAnswer { waited }, Some(SystemFacts { connections_key: Some(key), .. })) => {
             DriveError::at(protocol.name())(std::io::Error::other(format!(
                 "its members are up, but did not respond on all connections within {} s; if they have a fixed number of \
                  threads, set `{protocol}.{key}` below that",

@@ -9,20 +9,23 @@ use super::systems::described;
 use crate::cluster::feed_replica;
 use crate::families::systems::adapter::{System as _, SystemSession, SystemSettings};
 use crate::families::systems::described::commands::sample_settings;
-use crate::registry;
+use crate::families::systems::info::SystemInfo;
+use crate::spec::ExperimentKind;
 use crate::spec::{DescriptionFile, Point, Spec};
 
 /// Gives a replica of the point, or a host of its trials, one frame in each turn.
 pub fn feed(point: &Point, frames: &[Frame]) {
-    match registry::trials_of(point.cluster.protocol) {
-        Some(trials) => trials.feed_host.into_iter().for_each(|feed| feed(point, frames)),
-        None => feed_replica(point, frames),
+    match point.cluster.protocol.experiment() {
+        ExperimentKind::Commands => feed_replica(point, frames),
+        ExperimentKind::Epidemics => super::gossip::FEED_HOST(point, frames),
+        ExperimentKind::Detection => super::swim::FEED_HOST(point, frames),
+        ExperimentKind::Reconciliation => {}
     }
 }
 
 /// Returns a session of each kind that the point's system has.
 pub fn sessions(point: &Point) -> Vec<Box<dyn SystemSession>> {
-    let Some(info) = point.cluster.protocol.info().system else { return Vec::new() };
+    let Some(info) = SystemInfo::of(point.cluster.protocol) else { return Vec::new() };
     let settings = SystemSettings::of(point);
     let questions = info.limit_questions.iter().map(|question| question(&settings));
     [info.adapter.session(&settings), info.adapter.status_session(&settings)].into_iter().chain(questions).collect()

@@ -14,7 +14,7 @@ pub mod swim;
 pub mod systems;
 pub mod transactions;
 
-use crate::registry::Family;
+use crate::family::Family;
 
 /// The parts of families that `quorumbench-simulator` runs and checks.
 pub mod simulated {
@@ -26,7 +26,7 @@ pub mod simulated {
 }
 
 /// All families, in the order of their keys and figures. Configs and exports have that order, so a new family comes last.
-pub(crate) const FAMILIES: &[&Family] = &[
+pub const FAMILIES: &[&Family] = &[
     &consensus::FAMILY,
     &libraries::FAMILY,
     &transactions::FAMILY,
@@ -40,24 +40,11 @@ pub(crate) const FAMILIES: &[&Family] = &[
     &editing::FAMILY,
     &systems::FAMILY,
     &systems::described::FAMILY,
-    &consensus::FAULTS,
 ];
 
-/// The families in the order in which `quorumbench list all` names their protocols and configs.
-pub(crate) const LISTED: &[&Family] = &[
-    &consensus::FAMILY,
-    &consensus::FAULTS,
-    &consensus::NETWORKS,
-    &libraries::FAMILY,
-    &transactions::FAMILY,
-    &consensus::TOOLS,
-    &gossip::FAMILY,
-    &swim::FAMILY,
-    &stores::FAMILY,
-    &quorums::FAMILY,
-    &chains::tendermint::FAMILY,
-    &chains::nakamoto::FAMILY,
-    &editing::FAMILY,
-    &systems::FAMILY,
-    &systems::described::FAMILY,
-];
+/// Runs the host of trials that the run at the other end of standard input assigns.
+pub fn host_of_trials() -> Result<(), crate::process::child::ChildError> {
+    crate::trials::hosts::child(
+        |point| if point.cluster.protocol.is_gossip() { gossip::SERVE_HOST } else { swim::SERVE_HOST },
+    )
+}

@@ -1,5 +1,7 @@
 //! Figures of clients that send commands, with and without faults.
 
+use std::sync::LazyLock;
+
 use serde_json::Value as Json;
 
 use super::figure::Scale::{Bytes, Number, PerSecond, Percent, Share, Time, Times};
@@ -7,12 +9,15 @@ use super::figure::{Figure, ON_REQUEST, less, more};
 use super::kind::{Needs, ResultKind, Table};
 use super::operations;
 use crate::fault_kinds::{FaultEffect, FaultInfo, FaultName};
-use crate::registry::{self, flattened};
+use crate::installed::Installed;
 
 /// The version of a line of `points.jsonl`.
 pub const POINT_SCHEMA: &str = "quorumbench.point/1";
 
-pub const COMMANDS: ResultKind = ResultKind {
+/// The tables that families add to the results of commands.
+pub static FAMILY_TABLES: Installed<Table> = Installed::empty();
+
+pub static COMMANDS: LazyLock<ResultKind> = LazyLock::new(|| ResultKind {
     key: "completed_per_s",
     schema: POINT_SCHEMA,
     subject: "commands",
@@ -22,11 +27,12 @@ pub const COMMANDS: ResultKind = ResultKind {
     progress: &["throughput", "p50", "p99"],
     goal: "throughput",
     delay: "p99",
-    tables: flattened!(Table, [FIRST_TABLES, registry::TABLES, FAULT_TABLES]),
+    tables: [FIRST_TABLES, &FAMILY_TABLES, FAULT_TABLES].concat().leak(),
     title: "Results and costs",
     curve: None,
     growth: None,
-};
+    trade_off: None,
+});
 
 const FIRST_TABLES: &[Table] = &[
     Table { section: "costs", title: "Results", legend: &[], needs: Needs::Commands, figures: RESULTS },

@@ -3,7 +3,7 @@
 use serde_json::Value as Json;
 
 use super::figure::Figure;
-use crate::registry::Requirement;
+use crate::spec::settings::point::Point;
 
 /// The experiments whose results have the same figures.
 #[derive(Debug)]
@@ -31,6 +31,8 @@ pub struct ResultKind {
     pub title: &'static str,
     pub curve: Option<Curve>,
     pub growth: Option<Growth>,
+    /// What users of this kind of experiment weigh against each other.
+    pub trade_off: Option<TradeOff>,
 }
 
 /// A chart of a share of the nodes that grows step by step.
@@ -114,3 +116,19 @@ impl ResultKind {
         self.tables.iter().flat_map(|table| table.figures).copied()
     }
 }
+
+/// A protocol or setting that a point needs to have a family's figures.
+#[derive(Debug)]
+pub struct Requirement {
+    /// The words after "needs", in terms of the config.
+    pub text: &'static str,
+    pub is_met: fn(&Point) -> bool,
+}
+
+impl PartialEq for Requirement {
+    fn eq(&self, other: &Self) -> bool {
+        self.text == other.text
+    }
+}
+
+impl Eq for Requirement {}

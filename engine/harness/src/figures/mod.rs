@@ -2,10 +2,11 @@
 //! comparisons, exports and SLOs all read it, so that a new figure is one row.
 
 use std::fmt::Write as _;
+use std::sync::LazyLock;
 
 use serde_json::{Value as Json, json};
 
-use crate::registry::{self, flattened};
+use crate::installed::Installed;
 use crate::text::table_cell;
 
 mod commands;
@@ -16,18 +17,20 @@ mod operations;
 pub(crate) mod percentiles;
 mod quantiles;
 
-pub use commands::COMMANDS;
 pub use commands::POINT_SCHEMA;
+pub use commands::{COMMANDS, FAMILY_TABLES};
 pub(crate) use counters::counter_name;
 pub(crate) use figure::ON_REQUEST;
 pub use figure::{Combine, IN_REPORTS, Scale, less, more};
 pub use figure::{Figure, Unit};
 pub(crate) use kind::{Curve, Growth};
-pub use kind::{Needs, ResultKind, Table, TradeOff};
+pub use kind::{Needs, Requirement, ResultKind, Table, TradeOff};
 pub(crate) use quantiles::percentile_at;
 
+/// The kinds of results that families have of their own.
+pub static FAMILY_KINDS: Installed<&ResultKind> = Installed::empty();
 /// All kinds of results, in the order of their tables.
-pub const RESULT_KINDS: &[&ResultKind] = flattened!(&ResultKind, [&[&COMMANDS], registry::RESULT_KINDS]);
+pub static RESULT_KINDS: LazyLock<Vec<&ResultKind>> = LazyLock::new(|| [&[&*COMMANDS], &*FAMILY_KINDS].concat());
 
 /// The field's words for figures, with their own names.
 const ALIASES: [(&str, &str); 4] = [
@@ -43,11 +46,6 @@ impl ResultKind {
         RESULT_KINDS.iter().copied().find(|kind| line.get(kind.key).is_some()).unwrap_or(&COMMANDS)
     }
 
-    /// Returns what users of this kind of experiment weigh against each other, if its family says so.
-    pub fn trade_off(&self) -> Option<&'static TradeOff> {
-        registry::families().find(|family| family.results.iter().any(|kind| kind.key == self.key))?.trade_off.as_ref()
-    }
-
     /// Returns whether lines of this kind can have a figure. Those of regions and counters are in no table.
     pub fn has(&self, figure: Figure) -> bool {
         let is_open = figure.region().is_some() || figure.is_of_counter();
@@ -57,21 +55,6 @@ impl ResultKind {
 }
 
 impl Figure {
-    /// Every figure. A result line has those of commands, of epidemics, of failure detection, or of replicas that reconcile.
-    pub const ALL: [Self; count()] = {
-        #[expect(clippy::large_stack_arrays, reason = "the compiler fills it")]
-        let mut all = [COMMANDS.tables[0].figures[0]; count()];
-        let (mut index, mut filled) = (0, 0);
-        while let Some(figure) = nth(index) {
-            if !figure.is_repeated {
-                all[filled] = figure;
-                filled += 1;
-            }
-            index += 1;
-        }
-        all
-    };
-
     /// Returns the figure with this name, or with this head of a column. Letter case is free, and `_` counts as `-`.
     /// `p99@tokyo` is that of the clients in one region, and `count.NAME` that of a protocol's own counter. Latencies
     /// have any percentile, such as `p95`.
@@ -100,6 +83,7 @@ impl Figure {
         ALIASES.iter().find(|(_, own)| *own == self.name).map_or(self.name, |(alias, _)| *alias)
     }
 
+    /// Returns every figure. A result line has those of one kind.
     pub fn all() -> impl Iterator<Item = Self> {
         RESULT_KINDS.iter().copied().flat_map(ResultKind::figures).filter(|figure| !figure.is_repeated)
     }
@@ -221,32 +205,6 @@ A latency has any percentile above 0 and below 100, computed from its stored his
 `p95@tokyo`, `worst-region-p95` or `log-write-p95`. Older runs have no histograms of regions.
 ";
 
-/// Returns a figure by its index in all tables.
-const fn nth(mut index: usize) -> Option<Figure> {
-    let mut kinds: &[&ResultKind] = RESULT_KINDS;
-    while let [kind, later_kinds @ ..] = kinds {
-        let mut tables = kind.tables;
-        while let [table, later_tables @ ..] = tables {
-            if index < table.figures.len() {
-                return Some(table.figures[index]);
-            }
-            index -= table.figures.len();
-            tables = later_tables;
-        }
-        kinds = later_kinds;
-    }
-    None
-}
-
-const fn count() -> usize {
-    let (mut index, mut count) = (0, 0);
-    while let Some(figure) = nth(index) {
-        count += !figure.is_repeated as usize;
-        index += 1;
-    }
-    count
-}
-
 #[cfg(test)]
 mod tests {
     use std::collections::BTreeSet;
@@ -256,13 +214,13 @@ mod tests {
     #[test]
     fn names_definitions_and_places_are_unique() {
         for of in [|figure: Figure| figure.name, |figure: Figure| figure.definition, |figure: Figure| figure.place] {
-            assert_eq!(Figure::all().map(of).collect::<BTreeSet<_>>().len(), Figure::ALL.len());
+            assert_eq!(Figure::all().map(of).collect::<BTreeSet<_>>().len(), Figure::all().count());
         }
     }
 
     #[test]
     fn kinds_name_their_own_figures() {
-        for kind in RESULT_KINDS {
+        for kind in RESULT_KINDS.iter() {
             for name in kind.main.iter().chain(kind.progress).chain([&kind.goal, &kind.delay]) {
                 assert!(kind.figures().any(|figure| figure.name == *name), "{name}");
             }

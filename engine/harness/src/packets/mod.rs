@@ -37,7 +37,7 @@ pub use report::{Effort, LinkCounts, LinkLine, PacketsReport};
 
 /// Network of the nodes: the host's own, or a namespace for each node.
 #[derive(Debug, Default)]
-pub(crate) struct Network {
+pub struct Network {
     /// Namespaces by node id; none in the host's own network.
     namespaces: Vec<Namespace>,
     /// The process that moves packets between them, unless the kernel does.

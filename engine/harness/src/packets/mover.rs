@@ -40,7 +40,7 @@ pub(super) struct Mover<'a> {
 
 /// The share of packets that a link is to lose, and the length of its runs of losses.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
-pub(crate) struct LinkLoss {
+pub struct LinkLoss {
     pub(crate) from: NodeId,
     pub(crate) to: NodeId,
     pub(crate) loss: f64,

@@ -32,6 +32,7 @@ pub use machines::Machines;
 pub use operations::ByOperation;
 pub use parts::FamilyParts;
 pub(crate) use parts::or_default;
+pub(crate) use parts::{PART_SCHEMAS, PartSchema};
 pub use percentiles::Percentiles;
 pub(crate) use percentiles::number_or_nan;
 pub(crate) use point::axis_text;

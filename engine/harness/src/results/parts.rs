@@ -7,8 +7,13 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::{Map, Value as Json};
 
-use crate::registry;
+use crate::installed::Installed;
 use crate::sorting::InsertAll;
+
+/// The key and the schema of each part that a family adds to a line.
+pub(crate) static PART_SCHEMAS: Installed<(&str, PartSchema)> = Installed::empty();
+
+pub type PartSchema = fn(&mut SchemaGenerator) -> Schema;
 
 /// The parts that families add to a line, by their keys.
 #[derive(Debug, Default, Serialize)]
@@ -28,7 +33,7 @@ impl FamilyParts {
 impl<'de> Deserialize<'de> for FamilyParts {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         let mut parts = Map::deserialize(deserializer)?;
-        parts.retain(|key, _| registry::families().flat_map(|family| family.parts).any(|part| part.key == key));
+        parts.retain(|key, _| PART_SCHEMAS.iter().any(|(own, _)| own == key));
         Ok(Self(parts))
     }
 }
@@ -39,8 +44,8 @@ impl JsonSchema for FamilyParts {
     }
 
     fn json_schema(generator: &mut SchemaGenerator) -> Schema {
-        let parts = registry::families().flat_map(|family| family.parts);
-        let properties: Map<_, _> = parts.map(|part| (part.key.into(), (part.schema)(generator).into())).insert_all();
+        let parts = PART_SCHEMAS.iter();
+        let properties: Map<_, _> = parts.map(|&(key, schema)| (key.into(), schema(generator).into())).insert_all();
         json_schema!({ "type": "object", "properties": properties })
     }
 }

@@ -89,14 +89,14 @@ impl References {
             };
             alike.iter().find(|(leader, _)| fits(leader)).map(|&(_, figures)| figures)
         };
-        let echo = floor(ProtocolName::Echo);
+        let echo = floor(ProtocolName::ECHO);
         // `star` is the floor of replication, and `echo` does not replicate.
-        let star = floor(ProtocolName::Star).filter(|_| protocol != ProtocolName::Echo);
+        let star = floor(ProtocolName::STAR).filter(|_| protocol != ProtocolName::ECHO);
         if echo.is_none() && star.is_none() {
             return;
         }
         let noise = noise(result.commands);
-        let [over_echo, over_star] = [(ProtocolName::Echo, echo), (ProtocolName::Star, star)].map(|(name, floor)| {
+        let [over_echo, over_star] = [(ProtocolName::ECHO, echo), (ProtocolName::STAR, star)].map(|(name, floor)| {
             let Some(floor) = floor else { return Ratios::default() };
             if own.is_faster_than(&floor, noise) {
                 let (per_s, p50_ns) = (floor.completed_per_s, floor.times.map(|times| times.p50));

@@ -73,15 +73,17 @@ use parsing::tables::{List, Row};
 
 pub use crate::fault_kinds::{Fault, FaultKind, FaultName, Nodes, Ratio, Target};
 pub use checks::caps::Cap;
+pub use checks::names::{check_name, check_protocol_name};
 pub use derived::auto_rate::{CurveRates, curve_id, sets_auto_load, without_auto_load};
 pub use derived::auto_repetitions::{StoppingRule, is_of_repetitions, without_repetitions};
 pub use derived::congestion::quic_congestion_name;
 pub use derived::estimate::protocols_with_trials;
+pub use derived::estimate::{TRIALS_OF_FAMILIES, Trials};
+pub use derived::settling::SETTLING_TIMES;
 pub use derived::snapshots::{MIN_AUTO_SNAPSHOT_BYTES, MIN_AUTO_SNAPSHOT_SLOTS};
 pub(crate) use derived::window::PARTIAL_BATCHES;
 pub use faults::fault_values;
 pub(crate) use faults::fewest_voters;
-pub(crate) use keys::is_top_level;
 pub use keys::key::{Key, MAX_ROUNDS, MIN_ROUNDS};
 pub use keys::own_keys::kind_of;
 pub use keys::schema::config_schema;
@@ -91,6 +93,7 @@ pub(crate) use parsing::description_file::DescriptionFacts;
 pub use parsing::description_file::{DescriptionFile, names_protocol};
 pub use parsing::error::SpecError;
 pub(crate) use parsing::error::{Complaint, Source, nearest};
+pub use parsing::expand::{CONFLICTS, NOTES};
 pub use parsing::overrides::is_settable;
 pub use parsing::question::{MAX_FIGURES, Question, figure_help, is_of_question, without_question};
 pub use parsing::ycsb::is_ycsb_property;
@@ -98,15 +101,17 @@ pub use quorumbench_node::settings::units::{duration_ns, duration_text, size_byt
 pub use quorumbench_node::settings::{Keys, OperationKind, SyncTimes, rounded};
 pub(crate) use settings::names::TRANSPORTS;
 pub use settings::names::{
-    ArrivalName, Choice, Cipher, CounterName, Durability, Emulation, EntryName, ExperimentKind, JitterDistribution,
-    MachineName, Mover, Pin, Placement, PreloadName, ProtocolName, QuicCongestion, QuicStreams, ReadsMode, Rounds,
-    SnapshotBasis, ThreadsName, TransportName, Wait,
+    ArrivalName, Choice, Cipher, CounterName, Durability, Emulation, EntryName, JitterDistribution, MachineName, Mover,
+    Pin, Placement, PreloadName, ProtocolName, QuicCongestion, QuicStreams, ReadsMode, Rounds, SnapshotBasis,
+    ThreadsName, TransportName, Wait,
 };
 pub use settings::network::{Link, LinkEnd, Network, Way};
+pub use settings::own::{OwnSetting, SettingForm, SystemFacts};
 pub use settings::point::{
     Arrival, Batch, Cluster, Cost, FirstLeader, Load, Point, Reads, Run, Storage, TransportOptions,
 };
-pub use settings::protocol::RegisteredProtocol;
+pub use settings::protocol::{DESCRIBE, Describe};
+pub use settings::protocol_info::{ExperimentKind, ProtocolInfo, Role};
 pub use settings::regions::Regions;
 
 /// An experiment: a value or a list of values for every key.

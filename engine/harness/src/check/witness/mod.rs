@@ -88,7 +88,7 @@ impl Claim {
     pub fn of(point: &Point, answered: u64) -> Self {
         let quorum = match point.cluster.protocol {
             // Echo replicates nothing.
-            ProtocolName::Echo => 1,
+            protocol if protocol == ProtocolName::ECHO => 1,
             // A trace cannot tell which batch such a record holds.
             protocol if protocol.has(Feature::OwnRecords) => 0,
             _ => point.quorums().phase2(),

@@ -12,7 +12,6 @@ use super::nodes::client::max_drain;
 use super::real::sharing::{MachineTimes, MachineUse};
 use super::reports::control::{Begun, Phase};
 use crate::process::error::DriveError;
-use crate::registry;
 use crate::spec::{Fault, Point, Run};
 
 /// Time limit for a fresh cluster to answer its first request, and for clients to end after their own deadline.
@@ -258,8 +257,7 @@ fn is_drill_stopped(point: &Point, interrupted: &AtomicBool, cluster: &dyn Clust
 
 /// Returns how long clients wait for answers after the window: long enough for a resend to be answered, or a recovery.
 fn drain_limit_ns(point: &Point) -> u64 {
-    let longest =
-        registry::families().map(|family| (family.settling_time)(point)).fold(point.load.resend, Duration::max);
+    let longest = point.settling_time().max(point.load.resend);
     (2 * longest).max(Duration::from_secs(2)).max(point.load.timeout.unwrap_or_default()).as_nanos() as u64
 }
 

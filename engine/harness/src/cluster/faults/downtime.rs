@@ -5,7 +5,6 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::cluster::reports::event::{Event, has_election};
-use crate::registry::wait_for_blocks;
 use crate::spec::Point;
 
 /// The longest time in which commands waited and none succeeded, whether or not that counts as an outage.
@@ -47,7 +46,7 @@ impl Downtime<'_> {
 
     fn stands_out(&self, outage: &Outage) -> bool {
         let service = &self.recording.service;
-        let by_design_ns = wait_for_blocks(self.point).max(8 * self.point.longest_way()).as_nanos() as u64;
+        let by_design_ns = self.point.wait_for_blocks().max(8 * self.point.longest_way()).as_nanos() as u64;
         let usual_ns = longest_usual_wait_ns(service.value_at_quantile(0.5)).max(by_design_ns);
         has_election(self.events, &(outage.at_ns..outage.at_ns + outage.length_ns))
             || outage.length_ns > usual_ns.max(MIN_OTHER_OUTAGE_NS) && !service.is_empty()

@@ -18,7 +18,6 @@ use super::recovery::{Aftermath, Demand};
 use super::report::{FaultReport, gap_ns};
 use crate::cluster::faults::downtime::MIN_OTHER_OUTAGE_NS;
 use crate::cluster::reports::event::{Event, has_election, voters_up};
-use crate::registry::usual_wait_ns;
 use crate::sorting::SharedSort;
 use crate::spec::{Arrival, Fault, FaultKind, Point};
 
@@ -91,7 +90,7 @@ impl Evidence<'_> {
                 no_quorum: state
                     .filter(|it| !it.is_quorum && it.voters.is_majority())
                     .map(|it| [it.voters.up, it.voters.of]),
-                usual_wait_ns: usual_wait_ns(self.point),
+                usual_wait_ns: self.point.usual_wait_ns(),
                 lost: self.lost(index),
             }
         };
@@ -158,7 +157,7 @@ impl Evidence<'_> {
     /// their starts. Also returns those before that fault.
     fn unusual_waits(&self, usual_p99_ns: Option<u64>) -> (Vec<Wait>, Vec<Wait>) {
         let length = self.window.length_ns();
-        let long = self.waits().filter(|wait| wait.length_ns() >= MIN_WAIT_NS.max(usual_wait_ns(self.point)));
+        let long = self.waits().filter(|wait| wait.length_ns() >= MIN_WAIT_NS.max(self.point.usual_wait_ns()));
         let first = self.first_start();
         let (early, mut waits): (Vec<Wait>, Vec<Wait>) = long.partition(|wait| wait.during.end <= first);
         let usual = early.iter().map(Wait::length_ns).max().unwrap_or_default();

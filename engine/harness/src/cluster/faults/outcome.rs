@@ -18,7 +18,7 @@ use crate::spec::Point;
 
 /// Results of all nodes of a cluster.
 #[derive(Debug, Default)]
-pub(crate) struct ClusterReport {
+pub struct ClusterReport {
     /// Reports by node id.
     pub(crate) nodes: Vec<NodeReport>,
     /// CPU time of all other processes in the window.

@@ -18,7 +18,7 @@ use crate::sorting::SharedSort;
 use crate::spec::{Fault, FaultKind, Nodes, Point, Target};
 
 /// A cluster that faults can be injected into. Replicas are numbered by their ids.
-pub(crate) trait FaultTarget {
+pub trait FaultTarget {
     /// Returns the state that the nodes share with the conductor.
     fn control(&self) -> &Control;
 

@@ -8,6 +8,7 @@ use super::FaultTarget;
 use super::outcome::ClusterReport;
 use crate::cluster::nodes::setup::NodeSetup;
 use crate::cluster::reports::control::{Begun, Control, LOOK_NS};
+use crate::installed::Installed;
 use crate::packets::Network;
 use crate::process::error::DriveError;
 use crate::spec::{Point, Run};
@@ -17,12 +18,24 @@ pub(crate) const LEAD_NS: u64 = LOOK_NS + 5_000_000;
 /// Longest sleep of the conductor between two checks of the cluster.
 const TICK: Duration = Duration::from_millis(5);
 
+/// Runs the members of systems, which are processes of other programs.
+#[derive(Clone, Copy, Debug)]
+pub struct SystemRunner {
+    /// Lengthens a run for the latency that the system has shown in its trial.
+    pub fit: FitRun,
+    pub start: StartCluster,
+}
+
+pub(crate) static SYSTEM_RUNNER: Installed<SystemRunner> = Installed::empty();
+
+type FitRun = fn(&Point, Run, &mut dyn FnMut() -> bool) -> Result<Run, DriveError>;
+
 /// Starts a cluster and its clients. It calls the last argument every few milliseconds, and gives up if that returns false.
-pub(crate) type StartCluster =
+pub type StartCluster =
     fn(&Point, Run, &[NodeSetup], &Control, Network, &mut dyn FnMut() -> bool) -> Result<Box<dyn Cluster>, DriveError>;
 
 /// A running cluster with its clients, in threads, processes or virtual time. Dropping it ends all of them.
-pub(crate) trait Cluster: FaultTarget {
+pub trait Cluster: FaultTarget {
     fn now(&self) -> Nanos {
         self.control().clock().now()
     }

@@ -1,4 +1,4 @@
-//! Builds a point's replicas, with the functions in its `ProtocolInfo`.
+//! Builds a point's replicas.
 
 use std::io;
 
@@ -9,7 +9,7 @@ use quorumbench_node::replica::node::{
 };
 use quorumbench_protocols::mutant::Switch;
 use quorumbench_protocols::twins::{LIAR, Twins};
-use quorumbench_protocols::{Config, Malformed, Nanos, NodeId, PeerSet, Prng, Protocol, Record, SettingError};
+use quorumbench_protocols::{Config, Malformed, NodeId, PeerSet, Prng, Protocol, Record};
 use serde::{Deserialize, Serialize};
 
 use super::groups::{self, Groups};
@@ -19,18 +19,21 @@ use super::setup::NodeSetup;
 use crate::cluster::reports::control::Control;
 use crate::cluster::reports::orders::AppliedSlots;
 use crate::cluster::reports::work::Prices;
+use crate::installed::Installed;
 use crate::spec::keys::{BLOCKING, MAX_BURST, MAX_QUEUE, MAX_RATE, POLICY, TRAILING_SLOTS};
 use crate::spec::settings::byzantine::ByzantineName;
 use crate::spec::settings::shedding::Policy;
 use crate::spec::{Batch, EntryName, MachineName, Point};
 
+/// The builder of each protocol with a log, by its name.
+pub(crate) static BUILDERS: Installed<(&str, Builder)> = Installed::empty();
+
 /// The functions that build replicas of one protocol.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Builder {
+pub struct Builder {
     build: fn(&Point, NodeId, u64, StorageMode) -> Box<dyn Replica>,
     restart: fn(&Point, NodeId, u64, StorageMode, Vec<MemoryLog>) -> Recovered,
     recover: fn(&Point, NodeId, u64, Vec<Record>) -> Recovered,
-    try_settings: fn(&Point) -> Result<(), SettingError>,
     pub(crate) snapshot_record: Option<u8>,
 }
 
@@ -38,37 +41,26 @@ pub(crate) struct Builder {
 type Recovered = Result<Box<dyn Replica>, Malformed>;
 
 impl Builder {
-    pub(crate) const fn of<P: Protocol + Send + 'static>() -> Self {
+    pub const fn of<P: Protocol + Send + 'static>() -> Self {
         Self {
             build: build_as::<P>,
             restart: restart_as::<P>,
             recover: recover_as::<P>,
-            try_settings: try_settings_as::<P>,
             snapshot_record: P::SNAPSHOT_RECORD,
         }
     }
 
-    /// Gives the point's settings to a node of each replica, which is then dropped.
-    pub(crate) fn try_settings(self, point: &Point) -> Result<(), SettingError> {
-        (self.try_settings)(point)
-    }
-
     pub(crate) fn at(point: &Point) -> Self {
-        point.cluster.protocol.info().builder.expect("only a protocol with replicas of a log gets here")
+        let found = BUILDERS.iter().find(|(name, _)| *name == point.cluster.protocol.name());
+        found.expect("only a protocol with replicas of a log gets here").1
     }
-}
-
-fn try_settings_as<P: Protocol>(point: &Point) -> Result<(), SettingError> {
-    let ids = (0..point.replica_nodes() as u32).map(NodeId);
-    let mut configs = ids.filter_map(|id| Some(config(point, id, *point.groups_of(id).first()?)));
-    configs.try_for_each(|config| P::new(&config, 1).configure(&point.settings))
 }
 
 /// Builds replica `id` of `point`'s cluster, with an empty log. With [`StorageMode::Deferred`], the caller writes its records to
 /// disk.
 pub(crate) fn build(point: &Point, id: NodeId, seed: u64, storage: StorageMode) -> Box<dyn Replica> {
     if let Some(propagation) = point.cluster.protocol.propagation() {
-        return Box::new(MeasuredStore::new(point, &config(point, id, 0), propagation, seed));
+        return Box::new(MeasuredStore::new(point, &point.protocol_config(id, 0), propagation, seed));
     }
     (Builder::at(point).build)(point, id, seed, storage)
 }
@@ -80,10 +72,10 @@ fn build_as<P: Protocol + Send + 'static>(
     storage: StorageMode,
 ) -> Box<dyn Replica> {
     if has_twin(point, id) {
-        return twins(point, storage, Twins::<P>::new(&config(point, id, 0), seed));
+        return twins(point, storage, Twins::<P>::new(&point.protocol_config(id, 0), seed));
     }
     let make = |group| {
-        let protocol = P::new(&config(point, id, group), seed_of(point, seed, group));
+        let protocol = P::new(&point.protocol_config(id, group), seed_of(point, seed, group));
         node(point, id, group, storage, protocol)
     };
     replica_of(point, id, point.groups_of(id).into_iter().map(make).collect())
@@ -119,13 +111,13 @@ fn restart_as<P: Protocol + Send + 'static>(
 ) -> Recovered {
     if has_twin(point, id) {
         let records: Vec<Record> = logs.into_iter().flat_map(MemoryLog::into_durable).collect();
-        let mut replica = twins(point, storage, Twins::<P>::recover(&config(point, id, 0), seed, &records)?);
+        let mut replica = twins(point, storage, Twins::<P>::recover(&point.protocol_config(id, 0), seed, &records)?);
         *replica.memory_logs()[0] = Some(MemoryLog::of_durable(records));
         return Ok(replica);
     }
     let make = |(group, log): (u16, MemoryLog)| {
         let records = log.into_durable();
-        let protocol = P::recover(&config(point, id, group), seed_of(point, seed, group), &records)?;
+        let protocol = P::recover(&point.protocol_config(id, group), seed_of(point, seed, group), &records)?;
         let mut node = node(point, id, group, storage, protocol);
         node.memory_log = Some(MemoryLog::of_durable(records));
         Ok(node)
@@ -175,7 +167,7 @@ fn replica_of<P: Protocol + Send + 'static>(
 fn placed<P: Protocol>(point: &Point, id: NodeId, groups: Groups<P, AnyMachine>) -> Groups<P, AnyMachine> {
     let held = point.groups_of(id);
     let voters = held.iter().fold(PeerSet::EMPTY, |voters, &group| voters | point.voters_of(group));
-    groups.numbered(&held).among(&Config { voters, ..config(point, id, 0) })
+    groups.numbered(&held).among(&Config { voters, ..point.protocol_config(id, 0) })
 }
 
 fn foreign_log(why: Malformed) -> io::Error {
@@ -185,10 +177,14 @@ fn foreign_log(why: Malformed) -> io::Error {
 /// Rebuilds a replica from the records of its log. The caller continues that log.
 fn recover_as<P: Protocol + Send + 'static>(point: &Point, id: NodeId, seed: u64, records: Vec<Record>) -> Recovered {
     if has_twin(point, id) {
-        return Ok(twins(point, StorageMode::Deferred, Twins::<P>::recover(&config(point, id, 0), seed, &records)?));
+        return Ok(twins(
+            point,
+            StorageMode::Deferred,
+            Twins::<P>::recover(&point.protocol_config(id, 0), seed, &records)?,
+        ));
     }
     let make = |group, records: &[Record]| {
-        let protocol = P::recover(&config(point, id, group), seed_of(point, seed, group), records)?;
+        let protocol = P::recover(&point.protocol_config(id, group), seed_of(point, seed, group), records)?;
         Ok(node(point, id, group, StorageMode::Deferred, protocol))
     };
     if point.cluster.groups == 1 {
@@ -314,24 +310,6 @@ fn snapshots(point: &Point, id: NodeId, are_auto: bool) -> SnapshotPolicy {
 /// Divides a size that is configured for a replica equally among its groups.
 fn share_of_group(point: &Point, id: NodeId, size: u64) -> u64 {
     size.div_ceil((point.groups_of(id).len() * point.cluster.cores) as u64)
-}
-
-fn config(point: &Point, id: NodeId, group: u16) -> Config {
-    let cluster = &point.cluster;
-    let voters = point.voters();
-    Config {
-        observers: (voters..voters + cluster.observers).map(|id| NodeId(id as u32)).collect(),
-        voters: point.voters_of(group),
-        group,
-        follower_reads: point.reads.followers,
-        first_leader: point.first_leader(group).map(|id| NodeId(id as u32)),
-        window: point.batch.window,
-        election_timeout: Nanos(cluster.election_timeout.as_nanos() as u64),
-        heartbeat: Nanos(cluster.heartbeat.as_nanos() as u64),
-        backoff: Nanos(cluster.backoff.as_nanos() as u64),
-        quorums: point.quorums(),
-        ..Config::new(id, voters)
-    }
 }
 
 /// The earlier incarnations of a replica.

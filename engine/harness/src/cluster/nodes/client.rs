@@ -11,8 +11,12 @@ use quorumbench_protocols::{NodeId, ReadMode};
 
 use super::resources::resources_of;
 use super::setup::RecordOptions;
-use crate::registry;
+use crate::installed::Installed;
 use crate::spec::{Durability, Keys, MachineName, PARTIAL_BATCHES, Point};
+
+/// Returns a family's source of a client's commands, from the client's id and seed, and whether the run is checked.
+pub type NewWorkload = fn(&Point, NodeId, u64, bool) -> Option<Box<dyn quorumbench_node::client::Workload>>;
+pub(crate) static WORKLOADS: Installed<NewWorkload> = Installed::empty();
 
 pub(crate) fn client(point: &Point, id: NodeId, seed: u64, record: RecordOptions) -> Client {
     let mut client = Client::new(options(point, id), commands(point, seed)).with_timeout(point.load.timeout);
@@ -24,7 +28,7 @@ pub(crate) fn client(point: &Point, id: NodeId, seed: u64, record: RecordOptions
     if point.cluster.machine == MachineName::Kv {
         client.record_kinds(point.shares(), point.load.payload);
     }
-    if let Some(workload) = registry::families().find_map(|family| (family.workload)(point, id, seed, record.trace)) {
+    if let Some(workload) = WORKLOADS.iter().find_map(|new| new(point, id, seed, record.trace)) {
         client.run(workload);
     }
     place_groups(point, &mut client);
@@ -120,7 +124,7 @@ fn tell_distances(point: &Point, id: NodeId, client: &mut Client) {
     if !point.cluster.protocol.is_floor() {
         let bandwidths = (0..point.replica_nodes()).filter_map(|replica| point.way(id.0 as usize, replica).bandwidth);
         let bandwidth = bandwidths.chain(point.nic()).min().filter(|_| point.has_links());
-        client.probe_after(4 * point.longest_way() + registry::wait_for_blocks(point), bandwidth);
+        client.probe_after(4 * point.longest_way() + point.wait_for_blocks(), bandwidth);
     }
     if let Some(distances) = point.distances(index, point.replica_nodes() - point.cluster.spares) {
         client.prefer_near(&distances);

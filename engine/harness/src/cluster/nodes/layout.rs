@@ -96,7 +96,7 @@ pub(crate) fn rank(point: &Point, id: NodeId) -> u8 {
     match id.0 as usize {
         id if id == point.first_leader(0).unwrap_or_default() => 0,
         id if id < point.replica_nodes() => 2,
-        _ if point.cluster.protocol == ProtocolName::Echo => 3,
+        _ if point.cluster.protocol == ProtocolName::ECHO => 3,
         _ => 1,
     }
 }

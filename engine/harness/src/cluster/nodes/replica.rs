@@ -15,8 +15,12 @@ use quorumbench_protocols::{Config, Frame, LogSize, Lsn, Nanos, NodeId, Payload,
 use super::footprint::Footprint;
 use crate::check::witness::ReplicaTrace;
 use crate::cluster::reports::orders::{AppliedSlots, ReplicaStatus};
-use crate::registry;
+use crate::installed::Installed;
 use crate::spec::Point;
+
+/// Returns a family's part in a replica of a store, from the replica's settings and seed.
+pub type NewCoordination = fn(&Point, &Config, u64) -> Option<Box<dyn quorumbench_node::replica::store::Coordination>>;
+pub(crate) static COORDINATIONS: Installed<NewCoordination> = Installed::empty();
 
 /// A [`Node`] of any protocol, or one for each consensus group. The driver calls it once a turn, so that dynamic dispatch
 /// costs about a nanosecond a batch of inputs; inside a turn all calls are static.
@@ -255,7 +259,7 @@ impl MeasuredStore {
         let writes = vec![0; point.replica_nodes()];
         Self {
             store,
-            coordination: registry::families().find_map(|family| (family.coordination)(point, config, seed)),
+            coordination: COORDINATIONS.iter().find_map(|new| new(point, config, seed)),
             id: config.id,
             peers: config.peers().len() as u64,
             measurement: None,

@@ -167,7 +167,7 @@ impl<'a> BatchTraffic<'a> {
 /// Returns the other replicas that get the first group's batches.
 fn followers(point: &Point, leader: usize) -> Vec<usize> {
     let voters = point.voters_of(0).iter().map(|id| id.0 as usize);
-    voters.filter(|&id| id != leader && point.cluster.protocol != ProtocolName::Echo).collect()
+    voters.filter(|&id| id != leader && point.cluster.protocol != ProtocolName::ECHO).collect()
 }
 
 fn byte_ns(bandwidth: Option<usize>) -> f64 {

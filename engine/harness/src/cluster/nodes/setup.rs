@@ -29,7 +29,7 @@ pub(crate) struct RecordOptions {
 
 /// Settings of one node, made before the node itself.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct NodeSetup {
+pub struct NodeSetup {
     id: u32,
     /// Seed of the replica, or of the client's commands.
     pub(crate) seed: u64,

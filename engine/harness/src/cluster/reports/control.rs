@@ -32,7 +32,7 @@ pub enum Phase {
 
 /// A handle on the shared state; clones share it.
 #[derive(Clone, Debug)]
-pub(crate) struct Control {
+pub struct Control {
     clock: Clock,
     shared: Arc<Shared>,
     /// Channel to the conductor, if that is in another process.
@@ -69,7 +69,7 @@ pub(crate) enum Notice {
 
 /// Schedule of the run, sent to all nodes once every client is ready, and again if the window closes early.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
-pub(crate) struct Begun {
+pub struct Begun {
     /// Start of the schedules of open loops, however late a client's thread learns of it.
     pub(crate) load_from: Nanos,
     pub(crate) window: Window,

@@ -18,7 +18,7 @@ use crate::spec::{FaultKind, Point};
 
 /// An order from the conductor to a replica's thread.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) enum Order {
+pub enum Order {
     /// End, and close every connection.
     Die,
     /// Hand leadership to another replica.
@@ -163,7 +163,7 @@ impl StatsSlot {
 
 /// The nodes on the side of a split's target. All others are on the other side.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Sides {
+pub struct Sides {
     pub(crate) target: NodeId,
     pub(crate) replicas: PeerSet,
     /// Clients by their index.
@@ -218,7 +218,7 @@ impl Sides {
 
 /// The links between two sets of nodes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Links {
+pub struct Links {
     pub(crate) from: NodeSet,
     pub(crate) to: NodeSet,
     /// Leaves out the links from `to` back to `from`.

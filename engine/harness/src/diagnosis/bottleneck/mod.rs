@@ -258,7 +258,7 @@ impl<'a> Evidence<'a> {
     /// Returns whether an answer waits for other replicas.
     fn waits_for_peers(&self) -> bool {
         let protocol = self.point.cluster.protocol;
-        protocol != ProtocolName::Echo && (!protocol.merges() || protocol.is_coordinated())
+        protocol != ProtocolName::ECHO && (!protocol.merges() || protocol.is_coordinated())
     }
 
     /// Returns the mean commit and the shortest, of the slowest leader.
@@ -284,7 +284,7 @@ impl<'a> Evidence<'a> {
         let mut all: Vec<_> = voters.map(|id| (id, utilisation(id, &self.measured.nodes.each[id]))).collect();
         all.shared_sort_by(|a, b| a.1.total_cmp(&b.1));
         let quorum =
-            if self.point.cluster.protocol == ProtocolName::Echo { all.len() } else { self.point.quorums().phase2() };
+            if self.point.cluster.protocol == ProtocolName::ECHO { all.len() } else { self.point.quorums().phase2() };
         all.get(quorum.checked_sub(1)?).copied()
     }
 

@@ -18,6 +18,7 @@ pub use faults::P99AcrossFaults;
 pub use kind::{Found, Source, Telling, WarningKind, WarningSeverity, stored_stall};
 pub(crate) use kind::{found, loss_or_violation, stall, warning};
 pub use repetition::Repetition;
+pub(crate) use table::FAMILY_WARNINGS;
 pub use table::{ENDLESS, FLAGGED, LOWER_BOUNDS, POLLED, is_cut_short, named, warning_kinds};
 pub(crate) use table::{ERRORS, HAD_ERRORS};
 

@@ -14,13 +14,16 @@ use crate::diagnosis::rules::generator::is_late;
 use crate::diagnosis::warnings::{GENERATOR_LIMITED, OVERLOADED, commands_beyond};
 use crate::fault_kinds::FaultEffect;
 use crate::figures::{Figure, void};
-use crate::registry;
+use crate::installed::Installed;
 use crate::results::{Bottleneck, PointRecord, PointWarning, Resource};
 use crate::text::rate_text;
 
+/// The rows that families add.
+pub(crate) static FAMILY_WARNINGS: Installed<&WarningKind> = Installed::empty();
+
 /// Returns all kinds of warning, the gravest first.
 pub fn warning_kinds() -> impl Iterator<Item = &'static WarningKind> {
-    SERVICE.iter().chain(registry::families().flat_map(|family| family.warning_kinds)).chain(MEASUREMENT).chain(NOTES)
+    SERVICE.iter().chain(FAMILY_WARNINGS.iter().copied()).chain(MEASUREMENT).chain(NOTES)
 }
 
 pub fn named(code: &str) -> Option<&'static WarningKind> {

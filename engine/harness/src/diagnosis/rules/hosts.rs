@@ -94,7 +94,7 @@ fn has_served(point: &Point, measured: &Measured, id: usize) -> bool {
     let mut elections = measured.events.iter().filter(|event| event.kind == EventKind::Leader && event.at_ns >= 0);
     let has_led = measured.groups_led[id] != [0, 0] || elections.any(|event| event.node.0 as usize == id);
     let has_taken_commands = match point.cluster.protocol {
-        ProtocolName::Echo => measured.totals[id].commands > 0,
+        protocol if protocol == ProtocolName::ECHO => measured.totals[id].commands > 0,
         // A replica without clients begins a round now and then, to fill a gap.
         protocol if protocol.is_leaderless() => {
             measured.totals.iter().all(|other| other.rounds < 10 * measured.totals[id].rounds)

@@ -85,7 +85,7 @@ fn lags(point: &Point, measured: &Measured) -> Vec<Lag> {
     let protocol = point.cluster.protocol;
     let has_one_log = protocol.has_log() && protocol.info().reports_log && point.byzantine() == ByzantineName::None;
     let hits_any = |kind: FaultKind| kind.info().cuts_links() || kind.info().needs_voter();
-    if protocol == ProtocolName::Echo
+    if protocol == ProtocolName::ECHO
         || hosts.is_none() && !has_one_log
         || measured.faults.iter().any(|fault| hits_any(fault.kind))
     {

@@ -5,7 +5,6 @@ use quorumbench_node::measure::{BIN_NS, Effect};
 use crate::cluster::{Measured, VotersUp, voters_up};
 use crate::diagnosis::doubts::{Repetition, WarningKind, WarningSeverity, warning};
 use crate::diagnosis::warnings;
-use crate::registry::{usual_wait_ns, wait_for_blocks};
 use crate::results::FaultLine;
 use crate::spec::Point;
 use crate::text::{rate_text, time_text};
@@ -94,7 +93,7 @@ fn too_low_share(point: &Point, measured: &Measured) -> Option<f64> {
     // Commands that were given up at a time limit build no queue, and may only have taken longer than that.
     let has_limit = point.load.timeout.is_some() && tally.unanswered > 0;
     // With fewer miners, blocks take longer than the config says.
-    let has_lost_miners = !measured.faults.is_empty() && usual_wait_ns(point) > 0;
+    let has_lost_miners = !measured.faults.is_empty() && point.usual_wait_ns() > 0;
     if has_limit && !applied_too_few(point, measured)
         || has_lost_miners
         || stops_client(point, measured)
@@ -108,7 +107,7 @@ fn too_low_share(point: &Point, measured: &Measured) -> Option<f64> {
     let intended = intended - measured.shed(point) as f64;
     let share = tally.completed as f64 / intended;
     // A chain answers in bursts, so the window's end may find the commands of some blocks waiting.
-    let in_blocks = offered_per_s * wait_for_blocks(point).as_secs_f64();
+    let in_blocks = offered_per_s * point.wait_for_blocks().as_secs_f64();
     let usual = (3.0 * offered.sqrt()).max(in_blocks.min(offered / 2.0));
     (share < 0.99 && intended - tally.completed as f64 > usual).then_some(share)
 }
@@ -174,7 +173,7 @@ pub(super) fn early_overload(repetition: &Repetition<'_>) -> Option<String> {
         return None;
     }
     let timeline =
-        measured.recording.timeline.as_ref().filter(|_| point.load.arrival.is_open() && usual_wait_ns(point) == 0)?;
+        measured.recording.timeline.as_ref().filter(|_| point.load.arrival.is_open() && point.usual_wait_ns() == 0)?;
     let first_ns =
         measured.faults.iter().filter_map(|fault| fault.at_ns).min()?.clamp(0, measured.window_ns.cast_signed());
     let half = Some(first_ns.cast_unsigned() / BIN_NS / 2).filter(|&half| half >= MIN_HALF_BINS)? as usize;

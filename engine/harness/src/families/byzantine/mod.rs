@@ -11,16 +11,17 @@ use crate::check::witness::{Trace, WitnessViolation};
 use crate::cluster::Measured;
 use crate::diagnosis::doubts::{Found, Source, WarningKind, WarningSeverity, found, loss_or_violation};
 use crate::diagnosis::rules::check::NOT_LINEARIZABLE;
+use crate::family::{Family, Findings, LinePart};
+use crate::figures::Requirement;
 use crate::figures::Scale::Number;
 use crate::figures::{Figure, Needs, Table, less};
-use crate::registry::{Family, Findings, LinePart, Requirement};
 use crate::spec::Point;
 use crate::spec::checks::conflict::{Conflict, excluded};
 use crate::spec::keys::{BYZANTINE, GROUPS, MACHINE, PROTOCOL, REPLICAS};
 use crate::spec::settings::byzantine::ByzantineName;
 use crate::text::share_text;
 
-pub(super) static FAMILY: Family = Family {
+pub static FAMILY: Family = Family {
     conflict,
     parts: &[LinePart { key: "agreement", of: findings, schema: SchemaGenerator::subschema_for::<Agreement> }],
     tables: &[Table {

@@ -6,7 +6,7 @@ use serde_json::json;
 
 use crate::cluster::{EventKind, Measured};
 use crate::diagnosis::doubts::{Repetition, WarningKind, warning};
-use crate::registry::{Findings, LinePart};
+use crate::family::{Findings, LinePart};
 use crate::spec::Point;
 
 pub(super) const PART: LinePart = LinePart {
@@ -15,13 +15,13 @@ pub(super) const PART: LinePart = LinePart {
     schema: SchemaGenerator::subschema_for::<Elections>,
 };
 
-pub(super) const WARNING_KINDS: &[WarningKind] = &[warning(
+pub(super) const LEADERS_CONCENTRATED: WarningKind = warning(
     "leaders_concentrated",
     "a busy replica ended up leading more groups than any did at first, which lowers max throughput",
     "lower the load",
 )
 .told("")
-.raised_by(concentrated_leaders)];
+.raised_by(concentrated_leaders);
 
 /// The elections in the window.
 #[derive(Serialize, JsonSchema)]

@@ -7,7 +7,7 @@ use serde_json::json;
 use crate::cluster::reports::peer_traffic::PeerTraffic;
 use crate::cluster::{FaultReport, Measured, has_election};
 use crate::diagnosis::doubts::{Repetition, WarningKind, WarningSeverity, warning};
-use crate::registry::{Findings, LinePart};
+use crate::family::{Findings, LinePart};
 use crate::spec::Point;
 
 pub(super) const PART: LinePart = LinePart {
@@ -16,32 +16,32 @@ pub(super) const PART: LinePart = LinePart {
     schema: SchemaGenerator::subschema_for::<Routing>,
 };
 
-pub(super) const WARNING_KINDS: &[WarningKind] = &[
-    warning(
-        "rerouted",
-        "a leader bypassed a follower without a fault, so some frames did not take the routes of cluster.relays",
-        "raise cluster.election_timeout",
-    )
-    .marks(WarningSeverity::Doubtful, "with bypassed relays")
-    .told("")
-    .raised_by(rerouted),
-    warning(
-        "nothing_relayed",
-        "cluster.relays had no effect, because the leader sent each follower frames of its own",
-        "send one frame to `Recipients::Peers`",
-    )
-    .marks(WarningSeverity::Doubtful, "with unused relays")
-    .told("")
-    .raised_by(nothing_relayed),
-    warning(
-        "partly_relayed",
-        "followers that were far behind got their entries directly, so the results are not those of cluster.relays",
-        "lower the load, or raise batch.window",
-    )
-    .marks(WarningSeverity::Doubtful, "with bypassed relays")
-    .told("")
-    .raised_by(partly_relayed),
-];
+pub(super) const REROUTED: WarningKind = warning(
+    "rerouted",
+    "a leader bypassed a follower without a fault, so some frames did not take the routes of cluster.relays",
+    "raise cluster.election_timeout",
+)
+.marks(WarningSeverity::Doubtful, "with bypassed relays")
+.told("")
+.raised_by(rerouted);
+
+pub(super) const NOTHING_RELAYED: WarningKind = warning(
+    "nothing_relayed",
+    "cluster.relays had no effect, because the leader sent each follower frames of its own",
+    "send one frame to `Recipients::Peers`",
+)
+.marks(WarningSeverity::Doubtful, "with unused relays")
+.told("")
+.raised_by(nothing_relayed);
+
+pub(super) const PARTLY_RELAYED: WarningKind = warning(
+    "partly_relayed",
+    "followers that were far behind got their entries directly, so the results are not those of cluster.relays",
+    "lower the load, or raise batch.window",
+)
+.marks(WarningSeverity::Doubtful, "with bypassed relays")
+.told("")
+.raised_by(partly_relayed);
 
 /// The traffic between replicas in the window.
 #[derive(Serialize, JsonSchema)]

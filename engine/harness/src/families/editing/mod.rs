@@ -10,14 +10,13 @@ pub(super) mod trace;
 mod typing;
 
 use crate::bundled::configs;
-use crate::registry::Family;
+use crate::family::Family;
 
-pub(super) static FAMILY: Family = Family {
+pub static FAMILY: Family = Family {
     keys: keys::ROWS,
     conflict: keys::conflict,
     preflight: keys::preflight,
-    subject: "shared editing",
-    configs: configs!("editing"),
+    configs: &[("shared editing", configs!("editing"))],
     coordination: typing::of_point,
     checked: results::checked,
     parts: &[results::PART],

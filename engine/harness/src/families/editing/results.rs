@@ -10,9 +10,10 @@ use super::typing::TypingNotes;
 use crate::check::witness::WitnessViolation;
 use crate::cluster::Measured;
 use crate::diagnosis::doubts::{WarningKind, warning};
+use crate::family::{Checked, Findings, LinePart};
+use crate::figures::Requirement;
 use crate::figures::Scale::{Bytes, Number, Time};
 use crate::figures::{Figure, Needs, Table, less};
-use crate::registry::{Checked, Findings, LinePart, Requirement};
 use crate::results::PointRecord;
 use crate::spec::{MachineName, Point};
 

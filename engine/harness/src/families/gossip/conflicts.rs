@@ -12,9 +12,10 @@ use quorumbench_protocols::gossip::Exchange;
 
 use super::keys::{EXCHANGE, FANOUT, HUNT_LIMIT, INTERVAL, PARTNERS, PASSIVE_SIZE, RUMORS, VIEW, VIEW_SIZE};
 use super::settings::{Gossip, PartnerChoice, View};
+use crate::families::gossip::name::GOSSIP_PROTOCOL;
 use crate::spec::checks::conflict::Conflict;
 use crate::spec::keys::{NODES, PROTOCOL, TRANSPORT};
-use crate::spec::{Point, ProtocolName, TransportName, duration_text};
+use crate::spec::{Point, TransportName, duration_text};
 use crate::trials::limits::{MAX_MACHINES, hosts_exist};
 
 /// Finds settings of gossip that exclude each other. Also refuses other protocols on gossip's population transport.
@@ -50,7 +51,7 @@ fn runs_there(point: &Point) -> Option<Conflict> {
         message: format!(
             "{TRANSPORT} \"{transport}\" with {PROTOCOL} \"{protocol}\": only gossip runs on that transport"
         ),
-        help: format!("set {PROTOCOL} to \"{}\", or use another transport", ProtocolName::Gossip),
+        help: format!("set {PROTOCOL} to \"{}\", or use another transport", GOSSIP_PROTOCOL),
     })
 }
 

@@ -2,9 +2,9 @@
 
 use super::results::EPIDEMIC_SCHEMA;
 use super::settings::Gossip;
+use crate::figures::Requirement;
 use crate::figures::Scale::{Bytes, Number, Share, Time};
 use crate::figures::{Curve, Figure, Growth, Needs, ON_REQUEST, ResultKind, Table, TradeOff, less, more};
-use crate::registry::Requirement;
 use crate::spec::Point;
 
 pub(super) const EPIDEMICS: ResultKind = ResultKind {
@@ -70,6 +70,7 @@ pub(super) const EPIDEMICS: ResultKind = ResultKind {
         label: "rounds to spread the update",
         text: "Rounds until the update stopped reaching new nodes",
     }),
+    trade_off: Some(TRADE_OFF),
 };
 
 pub(super) const TRADE_OFF: TradeOff = TradeOff {

@@ -5,13 +5,14 @@ use std::time::Duration;
 use quorumbench_protocols::gossip::{Acts, Exchange, Interest, Judging, Pulls, Stop, Toss};
 
 use super::settings::{PartnerChoice, SendOrder, Style, View};
+use crate::families::gossip::name::GOSSIP_PROTOCOL;
 use crate::spec::keys::condition::Allows::{AboveDefault, Name, Names, Numbers, Switch};
 use crate::spec::keys::condition::{Condition, when};
 use crate::spec::keys::conditions::WITH_VIRTUAL_TIME;
 use crate::spec::keys::key::{BATCH_BYTES, HOUR, Key, MINUTE, axis, count, duration, key, size, table};
 use crate::spec::keys::{NIC, PROTOCOL, STREAM, TRANSPORT};
 use crate::spec::settings::names::transport_named;
-use crate::spec::{Kind, ProtocolName, Rounds};
+use crate::spec::{Kind, Rounds};
 
 table! {
     Key::of_trials;
@@ -121,7 +122,7 @@ fn is_eager(style: &str) -> bool {
     Style::named(style).is_some_and(Style::is_eager)
 }
 
-const WITH_GOSSIP: Condition = when(&PROTOCOL, Name(ProtocolName::Gossip.name()));
+const WITH_GOSSIP: Condition = when(&PROTOCOL, Name(GOSSIP_PROTOCOL.name()));
 const WITH_NIC: Condition = when(&NIC, AboveDefault).within(&WITH_GOSSIP);
 const WITH_SIMULATED_CPU: Condition =
     when(&STYLE, Names(is_eager)).or(&STREAM, Switch(true)).within(&WITH_VIRTUAL_TIME);

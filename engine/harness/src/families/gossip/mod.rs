@@ -7,6 +7,7 @@ pub mod epidemic;
 mod figures;
 pub mod hosts;
 pub mod keys;
+mod name;
 mod notes;
 pub mod population;
 pub mod results;
@@ -17,14 +18,14 @@ mod stream;
 mod warnings;
 
 use crate::bundled::configs;
-use crate::registry::{Family, ProtocolInfo, Role, Trials};
-use crate::spec::ExperimentKind;
+use crate::family::Family;
+use crate::spec::Trials;
+
 use crate::trials::hosts::serve;
 
-pub(super) static FAMILY: Family = Family {
-    protocols: &[&GOSSIP],
+pub static FAMILY: Family = Family {
+    protocols: &[&name::GOSSIP],
     results: &[&figures::EPIDEMICS],
-    trade_off: Some(figures::TRADE_OFF),
     parts: &[stream::PART],
     tables: figures::STREAM_TABLES,
     title: "Stream of gossip",
@@ -43,21 +44,19 @@ pub(super) static FAMILY: Family = Family {
         count: &keys::TRIALS,
         estimate: |point| settings::Gossip::of(point).takes(point),
         faults: "its faults are `gossip.crash` and `gossip.loss`",
-        serve_host: Some(serve::<hosts::Progress>),
-        #[cfg(feature = "fuzzing")]
-        feed_host: Some(crate::trials::hosts::feed::<hosts::Progress>),
     }),
-    subject: "gossip",
-    configs: configs! {
-        "tune-gossip" "gossip-demers" "gossip-fanout" "gossip-real" "gossip-far" "gossip-scale" "gossip-loss-churn"
-        "gossip-latency" "gossip-broadcast-trees" "gossip-newcomers" "gossip-tradeoff" "gossip-waku" "gossip-curves"
-        "gossip-blocks" "gossip-batching"
-    },
+    configs: &[(
+        "gossip",
+        configs! {
+            "tune-gossip" "gossip-demers" "gossip-fanout" "gossip-real" "gossip-far" "gossip-scale" "gossip-loss-churn"
+            "gossip-latency" "gossip-broadcast-trees" "gossip-newcomers" "gossip-tradeoff" "gossip-waku" "gossip-curves"
+            "gossip-blocks" "gossip-batching"
+        },
+    )],
     ..Family::EMPTY
 };
 
-pub(crate) static GOSSIP: ProtocolInfo = ProtocolInfo::new(
-    "gossip",
-    "epidemics: an update spreads from node to node, by the rules in [gossip]",
-    Role::Trials(ExperimentKind::Epidemics),
-);
+pub(super) const SERVE_HOST: crate::trials::hosts::ServeHost = serve::<hosts::Progress>;
+#[cfg(feature = "fuzzing")]
+pub(super) const FEED_HOST: fn(&crate::spec::Point, &[quorumbench_protocols::Frame]) =
+    crate::trials::hosts::feed::<hosts::Progress>;

@@ -18,7 +18,7 @@ use super::keys::INTERVAL;
 use super::{duration, warnings};
 use crate::cluster::DriveError;
 use crate::diagnosis::rules::overload::{OVERLOADED, overload_text};
-use crate::registry::LinePart;
+use crate::family::LinePart;
 use crate::results::{
     Bottleneck, CommandCost, Histograms, NodeHosts, POINT_SCHEMA, Percentiles, PointRecord, Real, Resource,
     encode_histogram,

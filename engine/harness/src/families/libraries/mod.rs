@@ -5,14 +5,22 @@ mod warnings;
 use quorumbench_protocols::CommitNotice;
 
 use crate::bundled::configs;
-use crate::registry::{Family, OwnSetting, ProtocolInfo, SettingForm};
+use crate::family::Family;
+use crate::spec::{OwnSetting, ProtocolInfo, SettingForm};
 
-pub(super) static FAMILY: Family = Family {
+pub static FAMILY: Family = Family {
     protocols: &[&RAFT_RS, &OMNIPAXOS, &OPENRAFT],
+    builders: &[
+        #[cfg(feature = "raft-rs")]
+        ("raft-rs", crate::cluster::Builder::of::<quorumbench_libraries::RaftRs>()),
+        #[cfg(feature = "omnipaxos")]
+        ("omnipaxos", crate::cluster::Builder::of::<quorumbench_libraries::OmniPaxos>()),
+        #[cfg(feature = "openraft")]
+        ("openraft", crate::cluster::Builder::of::<quorumbench_libraries::OpenRaft>()),
+    ],
     note: warnings::late_replies,
     warning_kinds: warnings::WARNING_KINDS,
-    subject: "Raft libraries",
-    configs: configs!("libraries"),
+    configs: &[("Raft libraries", configs!("libraries"))],
     ..Family::EMPTY
 };
 
@@ -29,7 +37,7 @@ macro_rules! library {
         #[cfg(not(feature = $name))]
         let info = ProtocolInfo {
             features: quorumbench_protocols::Feature::ALL,
-            ..ProtocolInfo::new($name, $purpose, crate::registry::Role::Led)
+            ..ProtocolInfo::new($name, $purpose, crate::spec::Role::Led)
         };
         ProtocolInfo { is_guest: true, ..info }
     }};

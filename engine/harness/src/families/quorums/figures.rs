@@ -1,9 +1,9 @@
 //! Figures and warnings of quorums, beside those of all commands.
 
 use super::NAME;
+use crate::figures::Requirement;
 use crate::figures::Scale::{Share, Time};
 use crate::figures::{Figure, Needs, Table, less};
-use crate::registry::Requirement;
 
 pub(super) const TABLES: &[Table] = &[Table {
     section: "quorum",

@@ -11,14 +11,14 @@ mod tests;
 use quorumbench_protocols::deltas::Propagation;
 
 use crate::bundled::configs;
-use crate::registry::{Family, ProtocolInfo, Role};
+use crate::family::Family;
+use crate::spec::{ProtocolInfo, Role};
 
-pub(super) static FAMILY: Family = Family {
+pub static FAMILY: Family = Family {
     protocols: &[&NWR],
     keys: keys::ROWS,
     conflict: keys::conflict,
-    subject: "quorums",
-    configs: configs!("quorums"),
+    configs: &[("quorums", configs!("quorums"))],
     coordination: coordinator::of_point,
     parts: &[results::PART],
     tables: figures::TABLES,

@@ -18,7 +18,7 @@ use crate::cluster::Measured;
 use crate::diagnosis::doubts::{WarningKind, warning};
 use crate::diagnosis::rules::check::{NOT_LINEARIZABLE, UNCHECKED};
 use crate::diagnosis::warnings::NOTHING_PROMISED;
-use crate::registry::{Findings, LinePart};
+use crate::family::{Findings, LinePart};
 use crate::results::PointWarning;
 use crate::spec::{Keys, OperationKind, Point};
 use crate::text::{thousands, time_text};

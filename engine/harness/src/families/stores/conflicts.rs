@@ -4,15 +4,17 @@ use std::time::Duration;
 
 use super::keys::{DEGREE, ELEMENTS, REPLICATION_TRIALS, SITES, TOPOLOGY, UPDATES};
 use super::settings::{Crdt, CrdtType, Database, DeletionName, DigestName, Replication, SyncName, Topology};
+use crate::families::stores::name::CRDT_PROTOCOL;
+use crate::families::stores::name::DATABASE_PROTOCOL;
 use crate::spec::checks::conflict::Conflict;
 use crate::spec::keys::{NODES, PROTOCOL, TRANSPORT};
-use crate::spec::{Point, ProtocolName, TransportName, duration_text};
+use crate::spec::{Point, TransportName, duration_text};
 
 /// Estimates the time for all trials of a point on one core, to the order of magnitude.
 pub(super) fn estimate(point: &Point) -> Duration {
     let (crdt, database, replication) = (Crdt::of(point), Database::of(point), Replication::of(point));
     let nodes = point.cluster.nodes;
-    let is_crdt = point.cluster.protocol == ProtocolName::Crdt;
+    let is_crdt = point.cluster.protocol == CRDT_PROTOCOL;
     let letters = nodes * if is_crdt { crdt.neighbours(nodes) } else { 2 };
     let rounds = replication.updates as f64 / replication.update_rate + 20.0 + replication.partition as f64;
     let all = match crdt.data {
@@ -34,8 +36,8 @@ pub(super) fn estimate(point: &Point) -> Duration {
 pub(super) fn conflict(point: &Point) -> Option<Conflict> {
     let protocol = point.cluster.protocol;
     let checks: &[fn(&Point) -> Option<Conflict>] = match protocol {
-        ProtocolName::Crdt => &[runs_there, replicas_fit, neighbours_exist, ends_in_time],
-        ProtocolName::Database => &[runs_there, replicas_fit, sites_exist, ends_in_time],
+        _ if protocol == CRDT_PROTOCOL => &[runs_there, replicas_fit, neighbours_exist, ends_in_time],
+        _ if protocol == DATABASE_PROTOCOL => &[runs_there, replicas_fit, sites_exist, ends_in_time],
         _ => &[],
     };
     checks.iter().find_map(|check| check(point))

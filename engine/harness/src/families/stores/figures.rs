@@ -1,9 +1,9 @@
 //! Figures of replicas that reconcile.
 
 use super::results::CONVERGENCE_SCHEMA;
+use crate::figures::Requirement;
 use crate::figures::Scale::{Bytes, Number, Share};
 use crate::figures::{Figure, Needs, ResultKind, Table, less, more};
-use crate::registry::Requirement;
 
 pub(super) const CONVERGENCES: ResultKind = ResultKind {
     key: "convergence",
@@ -25,6 +25,7 @@ pub(super) const CONVERGENCES: ResultKind = ResultKind {
     title: "Bytes until replicas converge",
     curve: None,
     growth: None,
+    trade_off: None,
 };
 
 const RECONCILES: Requirement = Requirement {

@@ -1,6 +1,8 @@
 //! Keys of `[crdt]`, `[database]` and `[replication]`.
 
 use super::settings::{CrdtType, DeletionName, DigestName, SyncName, Topology};
+use crate::families::stores::name::CRDT_PROTOCOL;
+use crate::families::stores::name::DATABASE_PROTOCOL;
 use crate::spec::keys::PROTOCOL;
 use crate::spec::keys::condition::Allows::{AboveDefault, Name, Names};
 use crate::spec::keys::condition::{Condition, when};
@@ -88,10 +90,10 @@ table! {
 
 const WITH_RECONCILIATION: Condition =
     when(&PROTOCOL, Names(|name| ProtocolName::named(name).is_some_and(ProtocolName::reconciles)));
-const WITH_CRDT: Condition = when(&PROTOCOL, Name(ProtocolName::Crdt.name()));
-const WITH_DATABASE: Condition = when(&PROTOCOL, Name(ProtocolName::Database.name()));
+const WITH_CRDT: Condition = when(&PROTOCOL, Name(CRDT_PROTOCOL.name()));
+const WITH_DATABASE: Condition = when(&PROTOCOL, Name(DATABASE_PROTOCOL.name()));
 const WITH_ELEMENTS: Condition =
     when(&CRDT_TYPE, Names(|name| [CrdtType::OrSet.name(), CrdtType::LwwMap.name()].contains(&name)))
-        .or(&PROTOCOL, Name(ProtocolName::Database.name()));
+        .or(&PROTOCOL, Name(DATABASE_PROTOCOL.name()));
 const WITH_DELTAS: Condition = when(&SYNC_KIND, Name(SyncName::Delta.name()));
 const WITH_DORMANT_CERTIFICATES: Condition = when(&DELETION, Name(DeletionName::Dormant.name()));

@@ -8,9 +8,10 @@ use super::keys::{
 };
 use super::scenario::{Scenario, suspicion_periods};
 use super::settings::Swim;
+use crate::families::swim::name::SWIM_PROTOCOL;
 use crate::spec::checks::conflict::Conflict;
 use crate::spec::keys::{NODES, PROTOCOL};
-use crate::spec::{Point, ProtocolName, duration_text};
+use crate::spec::{Point, duration_text};
 use crate::trials::limits::{MAX_MACHINES, between_nodes, hosts_exist, too_long};
 
 /// Estimates the time for all trials, to the order of magnitude.
@@ -79,7 +80,7 @@ fn suspects(point: &Point) -> f64 {
 
 /// Finds settings of SWIM that exclude each other.
 pub(super) fn conflict(point: &Point) -> Option<Conflict> {
-    if point.cluster.protocol != ProtocolName::Swim {
+    if point.cluster.protocol != SWIM_PROTOCOL {
         return None;
     }
     let checks =

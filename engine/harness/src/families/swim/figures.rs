@@ -2,10 +2,10 @@
 
 use super::keys::{NEWCOMERS, SPLIT_NODES};
 use super::results::DETECTION_SCHEMA;
+use crate::families::swim::name::SWIM_PROTOCOL;
+use crate::figures::Requirement;
 use crate::figures::Scale::{Bytes, Number, Share, Time};
 use crate::figures::{Curve, Figure, Needs, ResultKind, Table, less, more};
-use crate::registry::Requirement;
-use crate::spec::ProtocolName;
 
 pub(super) const DETECTIONS: ResultKind = ResultKind {
     key: "detection",
@@ -80,10 +80,11 @@ pub(super) const DETECTIONS: ResultKind = ResultKind {
         text: "The share of the remaining members that consider a crashed node dead after each period",
     }),
     growth: None,
+    trade_off: None,
 };
 
 const DETECTS: Requirement =
-    Requirement { text: "cluster.protocol \"swim\"", is_met: |point| point.cluster.protocol == ProtocolName::Swim };
+    Requirement { text: "cluster.protocol \"swim\"", is_met: |point| point.cluster.protocol == SWIM_PROTOCOL };
 const IS_SPLIT: Requirement =
     Requirement { text: "swim.split_nodes", is_met: |point| point.get::<u32>(&SPLIT_NODES) > 0 };
 const HAS_NEWCOMERS: Requirement =

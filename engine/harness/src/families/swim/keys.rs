@@ -5,11 +5,12 @@ use std::time::Duration;
 use quorumbench_protocols::swim::Targets;
 
 use super::settings::Scaling;
+use crate::families::swim::name::SWIM_PROTOCOL;
 use crate::spec::keys::PROTOCOL;
 use crate::spec::keys::condition::Allows::{AboveDefault, Name, Switch};
 use crate::spec::keys::condition::{Condition, when};
 use crate::spec::keys::key::{HOUR, Key, axis, count, duration, key, table};
-use crate::spec::{Kind, ProtocolName, Rounds};
+use crate::spec::{Kind, Rounds};
 
 table! {
     Key::of_trials;
@@ -73,4 +74,4 @@ table! {
     }
 }
 
-const WITH_SWIM: Condition = when(&PROTOCOL, Name(ProtocolName::Swim.name()));
+const WITH_SWIM: Condition = when(&PROTOCOL, Name(SWIM_PROTOCOL.name()));

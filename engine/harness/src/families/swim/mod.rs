@@ -5,6 +5,7 @@ mod figures;
 mod hosts;
 mod keys;
 mod member;
+mod name;
 mod nodes;
 pub(super) mod observed;
 pub mod results;
@@ -16,32 +17,29 @@ pub(super) mod virtual_time;
 mod warnings;
 
 use crate::bundled::configs;
-use crate::registry::{Family, ProtocolInfo, Role, Trials};
-use crate::spec::{ExperimentKind, ProtocolName};
+use crate::families::swim::name::SWIM_PROTOCOL;
+use crate::family::Family;
+use crate::spec::Trials;
+
 use crate::trials::hosts::serve;
 
-pub(super) static FAMILY: Family = Family {
-    protocols: &[&SWIM],
+pub static FAMILY: Family = Family {
+    protocols: &[&name::SWIM],
     results: &[&figures::DETECTIONS],
     warning_kinds: warnings::WARNING_KINDS,
     keys: keys::ROWS,
     conflict: conflicts::conflict,
-    runner: |point| (point.cluster.protocol == ProtocolName::Swim).then_some(&run::FailureDetection),
+    runner: |point| (point.cluster.protocol == SWIM_PROTOCOL).then_some(&run::FailureDetection),
     trials: Some(Trials {
         count: &keys::SWIM_TRIALS,
         estimate: conflicts::estimate,
         faults: "its faults are `swim.crashes`, `swim.slow_nodes` and `swim.split_nodes`",
-        serve_host: Some(serve::<hosts::FailureDetection>),
-        #[cfg(feature = "fuzzing")]
-        feed_host: Some(crate::trials::hosts::feed::<hosts::FailureDetection>),
     }),
-    subject: "failure detection",
-    configs: configs!("swim" "swim-false-alarms" "swim-real" "swim-split" "serf" "tune-swim"),
+    configs: &[("failure detection", configs!("swim" "swim-false-alarms" "swim-real" "swim-split" "serf" "tune-swim"))],
     ..Family::EMPTY
 };
 
-pub(crate) static SWIM: ProtocolInfo = ProtocolInfo::new(
-    "swim",
-    "failure detection: SWIM, nodes ping each other and gossip about failures, by the rules in [swim]",
-    Role::Trials(ExperimentKind::Detection),
-);
+pub(super) const SERVE_HOST: crate::trials::hosts::ServeHost = serve::<hosts::FailureDetection>;
+#[cfg(feature = "fuzzing")]
+pub(super) const FEED_HOST: fn(&crate::spec::Point, &[quorumbench_protocols::Frame]) =
+    crate::trials::hosts::feed::<hosts::FailureDetection>;

@@ -6,9 +6,10 @@ use super::cluster::{check_plaintext, check_slow_disk};
 use super::etcd;
 use crate::families::systems::adapter::SystemSettings;
 use crate::families::systems::adapter::address::WrittenEndpoint;
+use crate::families::systems::adapter::keys::PLAINTEXT_PASSWORD;
 use crate::families::systems::adapter::secret::user;
 use crate::families::systems::adapter::tls::{has_tls, tls_of};
-use crate::registry::{PLAINTEXT_PASSWORD, SystemInfo};
+use crate::families::systems::info::SystemInfo;
 use crate::spec::checks::conflict::Conflict;
 use crate::spec::keys::{
     COMMANDS, DURABILITY, EMULATION, INSTRUCTIONS, KEYS, MACHINE, MODE, PAYLOAD, PROTOCOL, UNTIL_STOPPED,
@@ -30,7 +31,7 @@ pub(super) fn conflict(point: &Point) -> Option<Conflict> {
             ),
         });
     }
-    let info = point.cluster.protocol.info().system?;
+    let info = SystemInfo::of(point.cluster.protocol)?;
     unlike(point, info).or_else(|| {
         let refusal = if point.is_attached() { of_endpoints(point, info) } else { of_members(point, info) };
         let SettingError { name, reason, .. } = refusal
@@ -47,7 +48,7 @@ pub(super) fn conflict(point: &Point) -> Option<Conflict> {
 
 /// Refuses a program, a certificate or a password that is missing.
 pub(super) fn preflight(point: &Point) -> Result<(), String> {
-    match point.cluster.protocol.info().system {
+    match SystemInfo::of(point.cluster.protocol) {
         None => Ok(()),
         Some(info) if point.is_attached() => {
             tls_of(point)?;

@@ -9,7 +9,7 @@
 //! | the other files | the rules, results and check that all systems share |
 //!
 //! Lower layers read a system's config and carry its report, in `spec/derived/systems.rs`, `spec/faults/systems.rs`,
-//! `spec/parsing/description_file.rs`, `cluster/reports/system.rs`, and `SystemInfo` in the registry. The rules for its
+//! `spec/parsing/description_file.rs`, `cluster/reports/system.rs`, and `SystemFacts`. The rules for its
 //! bottlenecks are with all others, in `diagnosis/bottleneck/in_flight.rs`. The option `--system` is in
 //! `engine/cli/src/run/systems.rs`, and the tests are in `engine/tests/systems/`.
 
@@ -20,6 +20,7 @@ mod conflicts;
 pub(crate) mod described;
 mod drill;
 mod etcd;
+pub(crate) mod info;
 mod notes;
 mod results;
 mod warnings;
@@ -37,18 +38,20 @@ pub use cluster::{SharedClusters, keeper, try_hosts};
 pub use described::commands::commands as described_commands;
 pub use described::stored::stored_description;
 pub use described::{check_needs, overrides as described_overrides};
+pub use info::SystemInfo;
 
 use crate::bundled::configs;
-use crate::registry::Family;
+use crate::cluster::SystemRunner;
+use crate::family::Family;
 
-pub(super) static FAMILY: Family = Family {
+pub static FAMILY: Family = Family {
     protocols: &[&etcd::INFO, &zookeeper::INFO],
+    system_runner: Some(SystemRunner { fit: cluster::trial::fitted, start: cluster::SystemCluster::start }),
     conflict: conflicts::conflict,
     preflight: conflicts::preflight,
     run_notes: notes::notes,
     search_notes: notes::search_notes,
-    subject: "etcd, ZooKeeper",
-    configs: configs!("my-etcd" "kubernetes" "systems"),
+    configs: &[("etcd, ZooKeeper", configs!("my-etcd" "kubernetes" "systems"))],
     settling_time: cluster::trial::settling_time,
     checked: results::checked,
     parts: &[results::PART],

@@ -5,7 +5,7 @@ use std::env;
 use super::cluster::removal::keys_text;
 use super::etcd;
 use crate::families::systems::adapter::growth::{GUESSED_BYTES, Growth, TotalGrowth, USUAL_OPEN_BYTES};
-use crate::registry::SystemInfo;
+use crate::families::systems::info::SystemInfo;
 use crate::sorting::SharedSort;
 use crate::spec::keys::{FOLLOWERS, RESEND};
 use crate::spec::settings::routing::Routing;
@@ -39,7 +39,7 @@ fn notes_on(points: &[Point], run: Run, writes: DescribeWrites) -> Vec<String> {
 /// Describes the load of all points on one cluster, and its limits.
 fn growth(points: &[&Point], run: Run, writes: DescribeWrites) -> Option<String> {
     let first = points[0];
-    let (system, info) = (first.cluster.protocol, first.cluster.protocol.info().system?);
+    let (system, info) = (first.cluster.protocol, SystemInfo::of(first.cluster.protocol)?);
     let growths: Vec<Growth> = points.iter().map(|point| Growth::of(point, info, run)).collect();
     let keys = thousands(growths.iter().map(|growth| growth.keys).max()? as f64);
     let is_bounded = growths.iter().all(|growth| growth.total.is_some() || !growth.has_inserts);
@@ -142,7 +142,7 @@ fn totals(growths: &[Growth]) -> Option<Vec<TotalGrowth>> {
 }
 
 fn revisions(info: SystemInfo) -> &'static str {
-    if info.keeps_versions && info.has_versions { ", each a revision," } else { "" }
+    if info.keeps_versions && info.facts.has_versions { ", each a revision," } else { "" }
 }
 
 /// Names the settings of the engine's own client that a point has changed, although it routes as the system's client does.

@@ -16,7 +16,8 @@ use crate::check::linearizability::Verdict;
 use crate::check::witness::WitnessViolation;
 use crate::cluster::{EventKind, Measured, SystemReport};
 use crate::diagnosis::rules::check::{NOT_LINEARIZABLE, UNCHECKED};
-use crate::registry::{Checked, Findings, LinePart};
+use crate::families::systems::info::SystemInfo;
+use crate::family::{Checked, Findings, LinePart};
 use crate::results::{Percentiles, PointRecord, PointWarning};
 use crate::spec::Point;
 use crate::spec::keys::TRANSPORT;
@@ -227,7 +228,7 @@ fn judge(
         );
     }
     let leaders = measured.events.iter().filter(|event| event.kind == EventKind::Leader).count();
-    let document = system.info().system.and_then(|info| info.stale_reads).filter(|_| leaders > 1);
+    let document = SystemInfo::of(system).and_then(|info| info.stale_reads).filter(|_| leaders > 1);
     let stale = stale_reads(point, found);
     match (&stale, document, &found.verdict) {
         (Some(stale), None, _) => {

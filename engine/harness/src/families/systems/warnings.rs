@@ -6,6 +6,7 @@ use super::cluster::removal::keys_text;
 use crate::cluster::SystemReport;
 use crate::diagnosis::doubts::WarningSeverity::{Disturbing, Failing};
 use crate::diagnosis::doubts::{ERRORS, Repetition, WarningKind, warning};
+use crate::families::systems::info::SystemInfo;
 use crate::results::PointWarning;
 use crate::spec::{Point, ReadsMode};
 use crate::text::{joined, thousands, time_text};
@@ -181,7 +182,7 @@ fn throttled(point: &Point, report: &SystemReport) -> Option<String> {
     }
     let system = point.cluster.protocol;
     let commands = thousands(report.counts.throttled as f64);
-    let keys = if system.info().system?.keeps_versions {
+    let keys = if SystemInfo::of(system)?.keeps_versions {
         format!("`{system}.max_open_bytes`")
     } else {
         format!("`{system}.max_bytes` and `{system}.max_open_bytes`")

@@ -5,9 +5,9 @@ use quorumbench_node::measure::histogram;
 use rustc_hash::FxHashMap;
 
 use crate::cluster::{RecordedOperation, WatchEvent, WatcherReport};
+use crate::figures::Requirement;
 use crate::figures::Scale::Time;
 use crate::figures::{Figure, Needs, Table, less};
-use crate::registry::Requirement;
 
 pub(super) const TABLES: &[Table] = &[Table {
     section: "system",

@@ -21,7 +21,7 @@ use super::results::TransactionResult;
 use super::settings::Transactions;
 use crate::check::witness::{Applied, Asked, Trace, WitnessViolation, content, digest};
 use crate::cluster::Measured;
-use crate::registry::Checked;
+use crate::family::Checked;
 use crate::results::PointRecord;
 use crate::spec::Point;
 use crate::text::joined;

@@ -1,8 +1,8 @@
 //! Figures of transactions, beside those of all commands.
 
+use crate::figures::Requirement;
 use crate::figures::Scale::{Number, Share, Time};
 use crate::figures::{Figure, Needs, Table, less, more};
-use crate::registry::Requirement;
 
 pub(super) const TABLES: &[Table] = &[
     transactions("Each command is a transaction. Time to settle and lock time, with theory for an idle cluster", TIMES),

@@ -12,15 +12,17 @@ mod timing;
 mod warnings;
 
 use crate::bundled::configs;
-use crate::registry::Family;
+use crate::family::Family;
 
-pub(super) static FAMILY: Family = Family {
+pub static FAMILY: Family = Family {
     tables: figures::TABLES,
     title: "Transactions",
     keys: keys::ROWS,
     conflict: conflicts::conflict,
-    subject: "transactions",
-    configs: configs!("atomic-commit" "coordinator-dies" "hot-accounts" "isolation" "long-steps" "notifications"),
+    configs: &[(
+        "transactions",
+        configs!("atomic-commit" "coordinator-dies" "hot-accounts" "isolation" "long-steps" "notifications"),
+    )],
     workload: client::workload,
     settling_time: timing::settling_time,
     check: check::of_run,

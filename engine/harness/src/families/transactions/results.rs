@@ -9,7 +9,7 @@ use super::keys::READ_ONLY;
 use super::settings::Transactions;
 use super::timing::{Transfer, Trips};
 use crate::cluster::Measured;
-use crate::registry::{Findings, LinePart};
+use crate::family::{Findings, LinePart};
 use crate::results::{Percentiles, PointRecord};
 use crate::spec::Point;
 

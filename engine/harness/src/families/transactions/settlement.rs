@@ -12,7 +12,7 @@ use serde_json::json;
 use super::settings::Transactions;
 use super::timing::{Timing, Transfer, Trips};
 use crate::cluster::{Fault, FaultKind, Target};
-use crate::registry::{Findings, LinePart};
+use crate::family::{Findings, LinePart};
 use crate::spec::Point;
 
 pub(super) const PART: LinePart = LinePart {

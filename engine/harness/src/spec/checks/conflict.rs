@@ -5,7 +5,7 @@ use crate::spec::settings::point::Point;
 
 /// Two settings that exclude each other.
 #[derive(Clone, Debug)]
-pub(crate) struct Conflict {
+pub struct Conflict {
     /// The two keys; errors point at the first.
     pub(crate) keys: [&'static Key; 2],
     pub(crate) message: String,

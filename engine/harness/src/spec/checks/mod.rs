@@ -3,5 +3,6 @@
 pub(super) mod caps;
 pub(crate) mod conflict;
 pub(super) mod ignored;
+pub(super) mod names;
 pub(super) mod netem;
 pub(super) mod timeout;

@@ -2,18 +2,37 @@
 
 use std::time::Duration;
 
-use crate::registry::{self, Role};
+use crate::installed::Installed;
 use crate::spec::keys::STREAM;
 use crate::spec::keys::key::Key;
 use crate::spec::keys::value::{Kind, Value};
 use crate::spec::settings::point::Point;
+use crate::spec::settings::protocol::ProtocolName;
 use crate::text::joined;
+
+/// The trials of each protocol that orders no commands.
+pub static TRIALS_OF_FAMILIES: Installed<(ProtocolName, &Trials)> = Installed::empty();
+
+/// The trials of those protocols of a family that order no commands.
+pub struct Trials {
+    /// The key for the number of trials.
+    pub count: &'static Key,
+    /// Estimates the time that all trials of a point take on one core.
+    pub estimate: fn(&Point) -> Duration,
+    /// The help for a config that has `[[faults]]`.
+    pub faults: &'static str,
+}
+
+impl Trials {
+    /// Returns the trials of a protocol; `None` if it orders commands.
+    pub(crate) fn of(protocol: ProtocolName) -> Option<&'static Self> {
+        TRIALS_OF_FAMILIES.iter().find(|(own, _)| *own == protocol).map(|&(_, trials)| trials)
+    }
+}
 
 /// Lists the protocols that run trials instead of commands.
 pub fn protocols_with_trials() -> String {
-    // The help has this list, and is built before `--system` adds its protocols.
-    let infos = registry::built_in().filter(|info| matches!(info.role, Role::Trials(_)));
-    joined(&infos.map(|info| info.name).collect::<Vec<_>>(), "and")
+    joined(&TRIALS_OF_FAMILIES.iter().map(|(protocol, _)| protocol.name()).collect::<Vec<_>>(), "and")
 }
 
 impl Point {
@@ -38,13 +57,13 @@ impl Point {
 
     /// Returns the key for the number of trials, and its value. The protocol must run trials.
     pub fn trials(&self) -> (&'static Key, usize) {
-        let key = registry::trials_of(self.cluster.protocol).expect("the protocol runs trials").count;
+        let key = Trials::of(self.cluster.protocol).expect("the protocol runs trials").count;
         (key, self.get(key))
     }
 
     /// Estimates the time that all trials take on one core; `None` for protocols that order commands, which run for a set
     /// time.
     pub fn estimate(&self) -> Option<Duration> {
-        registry::trials_of(self.cluster.protocol).map(|trials| (trials.estimate)(self))
+        Trials::of(self.cluster.protocol).map(|trials| (trials.estimate)(self))
     }
 }

@@ -224,7 +224,7 @@ fn early_resend(point: &Point) -> Option<String> {
         return None;
     }
     let answer = |leader: usize| {
-        let order = if point.cluster.protocol == ProtocolName::Echo {
+        let order = if point.cluster.protocol == ProtocolName::ECHO {
             Duration::ZERO
         } else {
             point.quorum_round_trip(leader, 1)

@@ -11,7 +11,7 @@ use super::setting::{
 };
 use super::{members, network, nodes, shards, systems};
 use crate::fault_kinds::{Fault, FaultEffect, FaultKey, FaultName, Target};
-use crate::registry;
+use crate::spec::derived::estimate::Trials;
 use crate::spec::keys::key::{Draft, Key, MAX_POINTS};
 use crate::spec::keys::{self, DURABILITY, DURATION, PLACEMENT, PROTOCOL, SYNC};
 use crate::spec::parsing::error::{Complaint, Mistakes, SpecError};
@@ -200,7 +200,7 @@ fn at_point(setting: &Setting<'_>, point: &Point, spares: usize) -> Option<Wrong
     if target == Target::Client {
         return shards::of_client(setting, point);
     }
-    if let Some(trials) = registry::trials_of(protocol) {
+    if let Some(trials) = Trials::of(protocol) {
         return Some((&KIND, Complaint::new(format!("a fault with {PROTOCOL} \"{protocol}\"")).help(trials.faults)));
     }
     if let Some(wrong) = nodes::missing(setting, spares) {
@@ -223,8 +223,11 @@ fn at_point(setting: &Setting<'_>, point: &Point, spares: usize) -> Option<Wrong
         _ if kind == FaultName::Transfer && !protocol.hands_over() => {
             let what = of_protocol(&KIND, kind.name());
             let complaint = Complaint::new(format!("{what}, which cannot transfer leadership"));
-            let able: Vec<_> =
-                ProtocolName::ALL.iter().filter(|each| each.hands_over()).map(ToString::to_string).collect();
+            let able: Vec<_> = ProtocolName::all()
+                .iter()
+                .filter(|each| each.hands_over() && !each.is_guest())
+                .map(ToString::to_string)
+                .collect();
             Some((&KIND, complaint.help(format!("leave it out, or use {}", able.join(" or ")))))
         }
         _ if kind == FaultName::Transfer && point.voters() == 1 => {

@@ -41,7 +41,7 @@ fn unable(setting: &Setting<'_>, all: &[Fault], point: &Point) -> Option<Wrong> 
         ),
         FaultKind::Reconfigure { .. } if !cluster.protocol.changes_members() => (
             format!("{} \"{}\", whose members are fixed in this implementation", keys::PROTOCOL, cluster.protocol),
-            format!("leave it out, or use {}", ProtocolName::Raft),
+            format!("leave it out, or use {}", ProtocolName::RAFT),
         ),
         FaultKind::Reconfigure { .. } if point.reads.followers || point.reads.mode == ReadsMode::Stale => (
             "reads at every replica: clients would ask replicas that are not members".to_owned(),

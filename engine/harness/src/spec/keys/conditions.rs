@@ -43,7 +43,7 @@ pub(crate) const WITH_DISCONNECTS: Condition =
 /// The leader is a node of this program, and no member of a system.
 pub(crate) const WITH_OWN_LEADER: Condition = when(
     &PROTOCOL,
-    Names(|name| ProtocolName::named(name).is_some_and(|each| each.has_leader() && each.info().builder.is_some())),
+    Names(|name| ProtocolName::named(name).is_some_and(|each| each.has_leader() && each.info().try_settings.is_some())),
 );
 pub(crate) const WITH_RELAYS: Condition =
     when(&PROTOCOL, Names(|name| ProtocolName::named(name).is_some_and(ProtocolName::takes_relays)));

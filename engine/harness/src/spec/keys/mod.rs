@@ -19,7 +19,7 @@ use quorumbench_node::settings::{OnConflict, Payloads, SyncTimes};
 use serde_json::{Map, Value as Json};
 
 use crate::figures::Figure;
-use crate::registry;
+use crate::installed::Installed;
 use crate::spec::derived::congestion;
 use crate::spec::keys::condition::Allows::{Auto, Name, Names};
 use crate::spec::keys::conditions::{
@@ -224,7 +224,7 @@ table! {
     }
     "load" {
         /// true if updates of gossip begin at random nodes all the time, at load.rate; false for trials
-        STREAM = axis("stream", Kind::Switch, "false").when(&PROTOCOL, Name(ProtocolName::Gossip.name())).of_trials();
+        STREAM = axis("stream", Kind::Switch, "false").when(&PROTOCOL, Name("gossip")).of_trials();
         /// the schedule of the clients
         ARRIVAL = axis("arrival", Kind::Choice(ArrivalName::CHOICES), "poisson").with_streams()
             .applied_by(|to, value| to.point.load.arrival = Arrival::unset(value.get()));
@@ -470,11 +470,14 @@ table! {
     }
 }
 
+/// The keys that families add.
+pub static FAMILY_KEYS: Installed<&Key> = Installed::empty();
+
 /// Returns all keys of a point, section by section, which is also the order in which points vary.
 pub(in crate::spec) fn point_keys() -> &'static [&'static Key] {
     static KEYS: LazyLock<Vec<&Key>> = LazyLock::new(|| {
         let mut keys = built_in();
-        for info in registry::protocols() {
+        for info in ProtocolName::all().iter().map(|protocol| protocol.info()) {
             for setting in info.settings {
                 // Systems have the same keys.
                 let is_free = info.system.is_none() && !is_coordinate(setting.name, &keys);
@@ -489,7 +492,7 @@ pub(in crate::spec) fn point_keys() -> &'static [&'static Key] {
 /// Returns the keys that no protocol declares for itself.
 pub(in crate::spec) fn built_in() -> Vec<&'static Key> {
     let mut keys = ROWS.to_vec();
-    for &key in registry::families().flat_map(|family| family.keys) {
+    for &key in FAMILY_KEYS.iter() {
         let end_of_section = keys.iter().rposition(|each| each.section == key.section).map(|last| last + 1);
         keys.insert(end_of_section.unwrap_or(keys.len()), key);
     }

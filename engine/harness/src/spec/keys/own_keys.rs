@@ -4,11 +4,11 @@ use std::time::Duration;
 
 use toml::de::DeValue;
 
-use crate::registry::{OwnSetting, SettingForm};
 use crate::spec::keys::conditions::WITH_COMMANDS;
 use crate::spec::keys::key::{DAY, Key, axis, count, duration, size};
 use crate::spec::keys::value::{EXACT, Kind, MAX_WORD, Value};
 use crate::spec::parsing::scalar::{is_verbatim_word, scalar};
+use crate::spec::settings::own::{OwnSetting, SettingForm};
 
 /// Returns the key of a protocol's setting. If its name is not free, its coordinate begins with the protocol's name.
 pub(in crate::spec) fn own_key(protocol: &'static str, setting: &OwnSetting, is_free: bool) -> Key {

@@ -23,7 +23,7 @@ pub struct DescriptionFile {
 /// The facts of a parsed description that decide which keys and faults its system takes.
 #[derive(Clone, Copy, Debug)]
 #[expect(clippy::struct_excessive_bools, reason = "each is a property of its own")]
-pub(crate) struct DescriptionFacts {
+pub struct DescriptionFacts {
     pub(crate) file: &'static DescriptionFile,
     /// True if a member says whether it leads.
     pub(crate) has_status: bool,

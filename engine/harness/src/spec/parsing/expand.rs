@@ -7,7 +7,7 @@ use quorumbench_node::settings::units::{duration_text, size_text};
 use quorumbench_protocols::{Feature, Head, SettingError};
 use quorumbench_transports::peers::HELLO_PATIENCE_NS;
 
-use crate::registry;
+use crate::installed::Installed;
 use crate::spec::checks::conflict::{Conflict, excluded};
 use crate::spec::derived::links::{emulations, lost_from_streams};
 use crate::spec::keys::condition::Rule;
@@ -29,6 +29,11 @@ use crate::spec::{
     parsing::guesses,
 };
 use crate::text::joined;
+
+/// Each family's rule for settings that exclude each other.
+pub static CONFLICTS: Installed<fn(&Point) -> Option<Conflict>> = Installed::empty();
+/// Each family's rule for settings that hardly work.
+pub static NOTES: Installed<fn(&Point) -> Option<String>> = Installed::empty();
 
 /// Expands the settings (parallel to the table) into all combinations, with later keys varying fastest.
 ///
@@ -82,7 +87,7 @@ fn branch<'a>(
 /// Finds two settings of a point that exclude each other.
 pub(in crate::spec) fn conflict(point: &Point) -> Option<Conflict> {
     cores::conflict(point)
-        .or_else(|| registry::families().find_map(|family| (family.conflict)(point)))
+        .or_else(|| CONFLICTS.iter().find_map(|rule| rule(point)))
         .or_else(|| places::conflict(point))
         .or_else(|| copies::conflict(point))
         .or_else(|| load::conflict(point))
@@ -110,8 +115,9 @@ pub(in crate::spec) fn conflict(point: &Point) -> Option<Conflict> {
 
 /// Returns the notes on settings that hardly work at a point.
 pub(in crate::spec) fn notes(point: &Point) -> Vec<String> {
-    registry::families()
-        .filter_map(|family| (family.note)(point))
+    NOTES
+        .iter()
+        .filter_map(|rule| rule(point))
         .chain(leader::notes(point))
         .chain(timeout::note(point))
         .chain(congestion::note(point))
@@ -216,7 +222,7 @@ fn modes_of(point: &Point) -> String {
     let is_accepted = |mode: ReadsMode| {
         let mut point = point.clone();
         point.reads.mode = mode;
-        registry::families().all(|family| (family.conflict)(&point).is_none())
+        CONFLICTS.iter().all(|rule| rule(&point).is_none())
     };
     let modes = ReadsMode::ALL.iter().filter(|&&mode| mode.is_had_by(point.cluster.protocol) && is_accepted(mode));
     format!("it can be {}", joined(&modes.map(|mode| format!("\"{mode}\"")).collect::<Vec<_>>(), "or"))
@@ -225,11 +231,11 @@ fn modes_of(point: &Point) -> String {
 /// Refuses a cluster, or a value of its own keys, that a protocol from elsewhere does not take.
 fn protocol_accepts(point: &Point) -> Option<Conflict> {
     let protocol = Some(point.cluster.protocol).filter(|protocol| protocol.is_guest())?;
-    if protocol.has(Feature::NeedsPeers) && protocol.info().builder.is_some() && point.voters_of(0).len() < 2 {
+    if protocol.has(Feature::NeedsPeers) && protocol.info().try_settings.is_some() && point.voters_of(0).len() < 2 {
         let message = format!("{PROTOCOL} \"{protocol}\" does not run with one voter");
         return Some(Conflict { keys: [&REPLICAS, &PROTOCOL], message, help: "give it at least 2".into() });
     }
-    let SettingError { name, reason, .. } = protocol.info().builder?.try_settings(point).err()?;
+    let SettingError { name, reason, .. } = protocol.info().try_settings?(point).err()?;
     let key = point_keys().iter().find(|key| key.section == protocol.name() && key.name == name);
     Some(Conflict {
         keys: [key.unwrap_or(&&PROTOCOL), &PROTOCOL],
@@ -292,7 +298,7 @@ fn round_is_free(point: &Point) -> bool {
         |leader: usize| (0..voters).filter(|&each| each == leader || there_and_back(leader, each)).count() >= quorum;
     let no_disk = cost.sync.as_nanos() + bytes_at(cost.disk_bandwidth) == 0;
     let ordered =
-        |leader| cluster.protocol == ProtocolName::Echo || cluster.protocol.merges() || no_disk && decides(leader);
+        |leader| cluster.protocol == ProtocolName::ECHO || cluster.protocol.merges() || no_disk && decides(leader);
     let work =
         (cost.turn + cost.frame + point.get::<Duration>(&keys::SEND)).as_nanos() + cost.kib.as_nanos() * head / 1024;
     // A floor keeps its first leader; other protocols may elect any voter.

@@ -9,7 +9,8 @@ pub use quorumbench_transports::shape::Distribution as JitterDistribution;
 
 use crate::fault_kinds::FaultName;
 
-pub use crate::spec::settings::protocol::{ExperimentKind, ProtocolName};
+pub use crate::spec::settings::protocol::ProtocolName;
+
 pub use quorumbench_node::settings::{MachineName, SnapshotBasis};
 
 /// Lets keys choose the variants of these enums by name.

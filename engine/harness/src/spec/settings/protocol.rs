@@ -2,49 +2,65 @@
 
 use std::cmp::Ordering;
 use std::fmt;
-use std::hash::{Hash, Hasher};
-use std::sync::LazyLock;
+use std::sync::{LazyLock, OnceLock};
 
+use parking_lot::Mutex;
 use quorumbench_protocols::Feature;
 use quorumbench_protocols::deltas::Propagation;
 use quorumbench_protocols::names::Choice;
 use serde::de::Error as _;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-use crate::registry::{self, ProtocolInfo, Role};
-pub use crate::released::ProtocolName;
+use super::consensus;
+use super::protocol_info::{ExperimentKind, ProtocolInfo, Role};
+use crate::installed::Installed;
 use crate::spec::parsing::description_file::DescriptionFile;
 
-/// Kind of experiment that a protocol takes part in.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum ExperimentKind {
-    /// Clients send commands, and replicas order or merge them.
-    Commands,
-    /// An update spreads among nodes.
-    Epidemics,
-    /// Replicas are updated apart, and agree again.
-    Reconciliation,
-    /// Nodes crash, and the others find out.
-    Detection,
-}
+/// The protocols that families, a program and `--system` have added.
+static ADDED: Mutex<Vec<ProtocolName>> = Mutex::new(Vec::new());
+static ALL: OnceLock<Vec<ProtocolName>> = OnceLock::new();
+
+/// Parses the description of a system.
+pub type Describe = fn(&DescriptionFile) -> Result<&'static ProtocolInfo, String>;
+pub static DESCRIBE: Installed<Describe> = Installed::empty();
+
+/// A protocol under test. It is compared and serialized by its name.
+#[derive(Clone, Copy)]
+pub struct ProtocolName(&'static ProtocolInfo);
 
 impl ProtocolName {
-    /// The names and purposes of [`ALL`](Self::ALL), in the same order.
-    pub const CHOICES: &'static [Choice] = &{
-        let mut choices = [Choice { name: "", purpose: "" }; Self::ALL.len()];
-        let mut index = 0;
-        while index < choices.len() {
-            choices[index] = Self::ALL[index].choice();
-            index += 1;
-        }
-        choices
-    };
+    pub const RAFT: Self = Self(&consensus::RAFT);
+    pub const MULTIPAXOS: Self = Self(&consensus::MULTIPAXOS);
+    pub const ZAB: Self = Self(&consensus::ZAB);
+    pub const PAXOS: Self = Self(&consensus::PAXOS);
+    pub const ECHO: Self = Self(&consensus::ECHO);
+    pub const STAR: Self = Self(&consensus::STAR);
 
-    /// Returns every protocol that this program knows, family by family.
+    /// Stands for [`choices`](Self::choices) in the table of keys, which is a constant.
+    pub(in crate::spec) const CHOICES: &'static [Choice] = &[Self::RAFT.choice()];
+
+    pub const fn of(info: &'static ProtocolInfo) -> Self {
+        Self(info)
+    }
+
+    pub const fn info(self) -> &'static ProtocolInfo {
+        self.0
+    }
+
+    /// Adds a protocol to those of this program. Returns `false` if a config has been read already.
+    pub fn add(info: &'static ProtocolInfo) -> bool {
+        ADDED.lock().push(Self(info));
+        ALL.get().is_none()
+    }
+
+    /// Returns the protocols so far, while more can still be added.
+    pub fn so_far() -> Vec<Self> {
+        consensus::ALL.into_iter().map(Self).chain(ADDED.lock().iter().copied()).collect()
+    }
+
+    /// Returns every protocol that this program knows, family by family. From the first call on, none can be added.
     pub fn all() -> &'static [Self] {
-        static ALL: LazyLock<Vec<ProtocolName>> =
-            LazyLock::new(|| registry::protocols().iter().copied().map(ProtocolName::of).collect());
-        &ALL
+        ALL.get_or_init(Self::so_far)
     }
 
     /// Returns the names and purposes of [`all`](Self::all).
@@ -52,11 +68,6 @@ impl ProtocolName {
         static CHOICES: LazyLock<Vec<Choice>> =
             LazyLock::new(|| ProtocolName::all().iter().copied().map(ProtocolName::choice).collect());
         &CHOICES
-    }
-
-    fn of(info: &'static ProtocolInfo) -> Self {
-        let released = Self::ALL.iter().copied().find(|each| each.name() == info.name);
-        released.unwrap_or(Self::Registered(RegisteredProtocol { info }))
     }
 
     /// Finds the protocol of this name.
@@ -169,7 +180,7 @@ impl ProtocolName {
     /// leader that has resigned may overtake its earlier ones.
     pub(crate) fn takes_relays(self) -> bool {
         let is_library = self.info().version.is_some();
-        let replicates = self.has_leader() && self.info().builder.is_some() && self != Self::Echo;
+        let replicates = self.has_leader() && self.info().try_settings.is_some() && self != Self::ECHO;
         replicates && !is_library && !self.has(Feature::OrderedLinks)
     }
 
@@ -226,7 +237,12 @@ impl DescriptionFile {
     /// # Errors
     /// A mistake in the description, or a config has been read already.
     pub fn register(&self) -> Result<&'static str, String> {
-        registry::add_described(self)
+        let info = DESCRIBE.first().ok_or("this program has no described systems")?(self)?;
+        if ProtocolName::add(info) {
+            Ok(info.name)
+        } else {
+            Err(format!("a config was read before the description of {}", info.name))
+        }
     }
 }
 
@@ -236,57 +252,41 @@ impl fmt::Display for ProtocolName {
     }
 }
 
-/// A protocol without a variant of its own in [`ProtocolName`]. It is compared and serialized by its name.
-#[derive(Clone, Copy)]
-#[non_exhaustive]
-pub struct RegisteredProtocol {
-    pub(crate) info: &'static ProtocolInfo,
-}
-
-impl fmt::Debug for RegisteredProtocol {
+impl fmt::Debug for ProtocolName {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.info.name.fmt(f)
+        self.name().fmt(f)
     }
 }
 
-impl PartialEq for RegisteredProtocol {
+impl PartialEq for ProtocolName {
     fn eq(&self, other: &Self) -> bool {
-        self.info.name == other.info.name
+        self.name() == other.name()
     }
 }
 
-impl Eq for RegisteredProtocol {}
+impl Eq for ProtocolName {}
 
-impl PartialOrd for RegisteredProtocol {
+impl PartialOrd for ProtocolName {
     fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
         Some(self.cmp(other))
     }
 }
 
-impl Ord for RegisteredProtocol {
+impl Ord for ProtocolName {
     fn cmp(&self, other: &Self) -> Ordering {
-        self.info.name.cmp(other.info.name)
+        self.name().cmp(other.name())
     }
 }
 
-impl Hash for RegisteredProtocol {
-    fn hash<H: Hasher>(&self, state: &mut H) {
-        self.info.name.hash(state);
-    }
-}
-
-impl Serialize for RegisteredProtocol {
+impl Serialize for ProtocolName {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        serializer.serialize_str(self.info.name)
+        serializer.serialize_str(self.name())
     }
 }
 
-impl<'de> Deserialize<'de> for RegisteredProtocol {
+impl<'de> Deserialize<'de> for ProtocolName {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         let name = String::deserialize(deserializer)?;
-        match ProtocolName::named(&name) {
-            Some(ProtocolName::Registered(protocol)) => Ok(protocol),
-            _ => Err(D::Error::custom(format!("this program has no protocol {name}"))),
-        }
+        Self::named(&name).ok_or_else(|| D::Error::custom(format!("this program has no protocol {name}")))
     }
 }

@@ -2,7 +2,7 @@
 
 /// A value of a system's key `routing`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Routing {
+pub enum Routing {
     /// The engine's own client, which finds the leader.
     Leader,
     /// Each connected member in turn, as in etcd's client.

@@ -37,7 +37,7 @@ pub(crate) use event_loop::LOOK_NS;
 pub(crate) use family::{Checkpoint, Handler, HostOutput, Hosted};
 use message::HostSummary;
 pub(crate) use message::{Plan, Record};
-pub use processes::child;
+pub(crate) use processes::child;
 use processes::lost_machine;
 pub(crate) use processes::{ServeHost, serve};
 

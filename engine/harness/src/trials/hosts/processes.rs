@@ -23,7 +23,6 @@ use crate::packets::Network;
 use crate::process::channel::{Inlet, Outlet};
 use crate::process::child::{self, ChildError};
 use crate::process::ports::{self, ReservedPort};
-use crate::registry;
 use crate::remote::PointHosts;
 use crate::spec::{Placement, Point};
 use crate::threading::spawn_named;
@@ -164,7 +163,7 @@ pub(super) fn lost_machine(source: io::Error) -> DriveError {
 }
 
 /// Runs the host that the run at the other end of standard input assigns.
-pub fn child() -> Result<(), ChildError> {
+pub(crate) fn child(serve_of: fn(&Point) -> ServeHost) -> Result<(), ChildError> {
     let setting = ["cluster.placement", Placement::Processes.name()];
     let by_hand = || ChildError::ByHand { subcommand: SUBCOMMAND, setting };
     let stream = child::parent()?.ok_or_else(by_hand)?;
@@ -174,8 +173,7 @@ pub fn child() -> Result<(), ChildError> {
     inlet.wait_for_ever();
     // The name is shown by `top` and `ps`.
     let _ = rustix::thread::set_name(&CString::new(name(assignment.id as usize, None)).unwrap_or_default());
-    let serve = registry::trials_of(assignment.point.cluster.protocol).and_then(|trials| trials.serve_host);
-    serve.ok_or(ChildError::Failed)?(assignment, inlet, &outlet)
+    serve_of(&assignment.point)(assignment, inlet, &outlet)
 }
 
 /// Runs a host of the family `F` in this process, until the conductor is gone.

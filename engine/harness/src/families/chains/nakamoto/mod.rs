@@ -15,22 +15,25 @@ use zerocopy::FromBytes;
 use super::keys::{CONFIRMATIONS, INTERVAL, NAKAMOTO, WEIGHT, first_share};
 use crate::bundled::configs;
 use crate::check::witness::WitnessViolation;
+use crate::cluster::Builder;
 use crate::cluster::Measured;
 use crate::diagnosis::doubts::{Source, WarningKind, found};
+use crate::family::{Family, Findings, LinePart};
+use crate::figures::Requirement;
 use crate::figures::Scale::{Number, Share};
 use crate::figures::{Figure, Needs, Table, less};
-use crate::registry::{Family, Findings, LinePart, ProtocolInfo, Requirement, Role};
 use crate::spec::checks::conflict::{Conflict, excluded};
 use crate::spec::keys::{BYZANTINE, ELECTION_TIMEOUT, PROTOCOL, REPLICAS, SNAPSHOT_BASIS, SNAPSHOT_SLOTS};
 use crate::spec::settings::byzantine::ByzantineName;
 use crate::spec::{Point, duration_text};
+use crate::spec::{ProtocolInfo, Role};
 use theory::ForksTheory;
 
-pub(in crate::families) static FAMILY: Family = Family {
+pub static FAMILY: Family = Family {
     protocols: &[&INFO],
+    builders: &[(INFO.name, Builder::of::<Nakamoto>())],
     conflict,
-    subject: "proof of work",
-    configs: configs!("forks"),
+    configs: &[("proof of work", configs!("forks"))],
     settling_time: |point| {
         if is_its(point) { usual_wait(point) + 8 * point.get::<Duration>(&INTERVAL) } else { Duration::ZERO }
     },

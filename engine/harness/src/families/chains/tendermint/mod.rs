@@ -15,22 +15,25 @@ use zerocopy::FromBytes;
 use super::keys::{self, TENDERMINT, WEIGHT};
 use crate::bundled::configs;
 use crate::check::witness::WitnessViolation;
+use crate::cluster::Builder;
 use crate::cluster::Measured;
+use crate::family::{Family, Findings, LinePart};
+use crate::figures::Requirement;
 use crate::figures::Scale::Number;
 use crate::figures::{Figure, Needs, Table, less, more};
-use crate::registry::{Family, Findings, LinePart, ProtocolInfo, Requirement, Role};
 use crate::spec::Point;
 use crate::spec::checks::conflict::excluded;
 use crate::spec::keys::{GROUPS, PROTOCOL};
 use crate::spec::settings::byzantine::ByzantineName;
+use crate::spec::{ProtocolInfo, Role};
 use cryptography::Keys;
 
-pub(in crate::families) static FAMILY: Family = Family {
+pub static FAMILY: Family = Family {
     protocols: &[&INFO],
+    builders: &[(INFO.name, Builder::of::<Tendermint<Keys>>())],
     keys: keys::ROWS,
     conflict: |point| excluded(Some(point).filter(|point| is_its(point))?, &[&GROUPS], &PROTOCOL, "a chain"),
-    subject: "Byzantine faults",
-    configs: configs!("liars"),
+    configs: &[("Byzantine faults", configs!("liars"))],
     // A height with a dead proposer takes two timeouts, and each further round longer.
     settling_time: |point| u32::from(is_its(point)) * (4 * point.cluster.election_timeout + 8 * point.longest_way()),
     parts: &[LinePart { key: "heights", of: findings, schema: SchemaGenerator::subschema_for::<Heights> }],

@@ -39,8 +39,9 @@ use quorumbench_protocols::reconcile::{
 use quorumbench_protocols::{NodeId, Prng};
 
 use super::results::Convergence;
+use crate::families::stores::name::DATABASE_PROTOCOL;
 use crate::families::stores::settings::{self, CrdtType, DeletionName, DigestName, Replication, SyncName};
-use crate::spec::{Point, ProtocolName};
+use crate::spec::Point;
 use crate::trials::parallel;
 use trial::{Plan, Remains, Trial};
 use workload::{Drawn, key, value};
@@ -61,7 +62,7 @@ pub fn converge(
     let one = |index: usize, go_on: &dyn Fn() -> bool| {
         let mut prng = seeds.fork(index as u64);
         match (point.cluster.protocol, data) {
-            (ProtocolName::Database, _) => database(point, &prng, go_on),
+            (protocol, _) if protocol == DATABASE_PROTOCOL => database(point, &prng, go_on),
             (_, CrdtType::GCounter) => crdt::<GCounter>(point, &mut prng, go_on),
             (_, CrdtType::PnCounter) => crdt::<PnCounter>(point, &mut prng, go_on),
             (_, CrdtType::OrSet) => crdt::<OrSet>(point, &mut prng, go_on),

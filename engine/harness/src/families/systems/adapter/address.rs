@@ -10,6 +10,7 @@ use parking_lot::Mutex;
 use rustls::ClientConfig;
 use rustls::pki_types::ServerName;
 
+use crate::families::systems::info::SystemInfo;
 use crate::spec::Point;
 
 /// A member that can be dialled.
@@ -99,7 +100,7 @@ impl MemberAddress {
 impl WrittenEndpoint {
     /// Lists the valid endpoints of a point.
     pub(crate) fn all_of(point: &Point) -> impl Iterator<Item = Self> {
-        let usual_port = point.cluster.protocol.info().system.and_then(|info| info.usual_port);
+        let usual_port = SystemInfo::of(point.cluster.protocol).and_then(|info| info.usual_port);
         point.endpoints().flat_map(move |text| Self::parse(text, usual_port))
     }
 

@@ -5,7 +5,7 @@ use std::fmt::Write as _;
 use rustc_hash::FxHashMap;
 
 use super::log::LoggedWrites;
-use crate::registry::SystemInfo;
+use crate::families::systems::info::SystemInfo;
 use crate::spec::{OperationKind, Point, Run};
 
 /// The paths of a point's keys.
@@ -131,7 +131,7 @@ impl Growth {
                 .saturating_add(created * write_bytes(point, 0)),
             memory_bytes: info.memory.estimate(keys, writes, value_bytes),
         });
-        let pooled = info.connections_key.and_then(|key| point.settings.count(key).ok());
+        let pooled = info.facts.connections_key.and_then(|key| point.settings.count(key).ok());
         let of_clients = pooled.map_or(point.load.clients, |count| count as usize);
         Self {
             keys,

@@ -18,13 +18,14 @@ use serde::{Deserialize, Serialize};
 
 use crate::families::systems::adapter::address::WrittenEndpoint;
 use crate::families::systems::adapter::identity::Identity;
-use crate::registry::PLAINTEXT_PASSWORD;
+use crate::families::systems::adapter::keys::PLAINTEXT_PASSWORD;
 use crate::spec::{Durability, Point};
 
 pub(crate) mod address;
 pub(crate) mod connection;
 pub(crate) mod growth;
 pub(crate) mod identity;
+pub(crate) mod keys;
 pub(crate) mod log;
 pub(crate) mod memory;
 pub(crate) mod pool;

@@ -9,7 +9,7 @@ use parking_lot::RwLock;
 use quorumbench_protocols::Settings;
 use ring::rand::{SecureRandom as _, SystemRandom};
 
-use crate::registry::NO_USER;
+use crate::families::systems::adapter::keys::NO_USER;
 
 pub(crate) const PASSWORD: &str = "QUORUMBENCH_PASSWORD";
 

@@ -12,7 +12,7 @@ use super::followers::{Checkpoint, FollowerProgress};
 use crate::families::systems::adapter::MemberStatus;
 use crate::families::systems::adapter::growth::{GUESSED_BYTES, Growth, NODE_BYTES, USUAL_OPEN_BYTES, write_bytes};
 use crate::families::systems::adapter::memory::MemoryAccount;
-use crate::registry::SystemInfo;
+use crate::families::systems::info::SystemInfo;
 use crate::spec::{Point, size_text};
 use crate::text::{bytes_text, mib_text, thousands};
 
@@ -278,7 +278,7 @@ impl Guard {
 
     fn admit_connections(&self, connections: usize) -> io::Result<()> {
         let Some(most) = self.max_connections.lock().filter(|&most| connections > most) else { return Ok(()) };
-        let setting = self.info.connection_limit.unwrap_or("its limit");
+        let setting = self.info.facts.connection_limit.unwrap_or("its limit");
         Err(io::Error::other(format!(
             "the point needs {connections} connections to each member, which accepts only {most} from one address; \
              lower `load.clients`, or raise {setting}"
@@ -415,7 +415,7 @@ mod tests {
     fn guard_of(set: &[&str]) -> Guard {
         let set: Vec<String> = set.iter().map(ToString::to_string).collect();
         let point = Spec::parse("name = 'x'", "x.toml", &set).expect("a config").points().remove(0);
-        Guard::new(&point, point.cluster.protocol.info().system.expect("a system"))
+        Guard::new(&point, SystemInfo::of(point.cluster.protocol).expect("a system"))
     }
 
     fn status(database_bytes: Option<u64>, quota_bytes: Option<u64>) -> MemberStatus {

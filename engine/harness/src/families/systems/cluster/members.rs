@@ -15,6 +15,7 @@ use crate::families::systems::adapter::address::MemberAddress;
 use crate::families::systems::adapter::identity::Identity;
 use crate::families::systems::adapter::secret::random_number;
 use crate::families::systems::adapter::{ClusterPlan, System};
+use crate::families::systems::info::SystemInfo;
 use crate::packets::Network;
 use crate::process::ports::{ReservedPort, reserve};
 use crate::process::syncs::BlindSpot;
@@ -112,7 +113,7 @@ impl StartedMembers {
             }
             addresses.push(own);
         }
-        let has_tls = hosts.is_some() && point.cluster.protocol.info().system.is_some_and(|info| info.has_mutual_tls);
+        let has_tls = hosts.is_some() && SystemInfo::of(point.cluster.protocol).is_some_and(|info| info.has_mutual_tls);
         let ips: Vec<_> = addresses.iter().map(|own| own[0].ip()).collect();
         let identity = has_tls.then(|| Identity::generate(&ips)).transpose()?;
         let plan = ClusterPlan { addresses, secret: format!("s{:032x}", random_number()?), identity };
@@ -243,7 +244,7 @@ impl StartedMembers {
 pub fn try_hosts(points: &[Point]) -> io::Result<()> {
     let mut tried = Vec::new();
     for point in points.iter().filter(|point| point.cluster.placement == Placement::Hosts) {
-        let Some(info) = point.cluster.protocol.info().system else { continue };
+        let Some(info) = SystemInfo::of(point.cluster.protocol) else { continue };
         let needs = (point.cluster.protocol, point.cluster.replicas, &point.settings, point.has_slow_disk());
         if !tried.contains(&needs) {
             tried.push(needs);

@@ -24,6 +24,7 @@ use crate::cluster::reports::orders::Shared;
 use crate::cluster::reports::system::{MemberLog, RecordedOperation, SystemReport, TrialFindings, WarmUp};
 use crate::families::systems::adapter::address::MemberAddress;
 use crate::families::systems::adapter::growth::Growth;
+use crate::families::systems::info::SystemInfo;
 use crate::host::NodeCpus;
 use crate::packets::Network;
 use crate::process::error::DriveError;
@@ -154,7 +155,7 @@ impl SystemCluster {
         origin: Origin,
         filters_syncs: bool,
     ) -> io::Result<Self> {
-        let info = point.cluster.protocol.info().system.expect("the protocol is a system");
+        let info = SystemInfo::of(point.cluster.protocol).expect("the protocol is a system");
         let (run, warm_up, written_bytes) = match &origin {
             Origin::Warm(warm) => (warm.run, warm.warm_up, warm.written_bytes),
             Origin::Fresh(run) => (*run, None, 0),

@@ -22,7 +22,7 @@ use crate::families::systems::adapter::growth::{KeyLayout, KeyNumbers, UNWRITTEN
 use crate::families::systems::adapter::pool::PoolSize;
 use crate::families::systems::adapter::{MemberStatus, SystemReply, SystemRequest, SystemSession, SystemSettings};
 use crate::families::systems::described::description::CONNECTIONS;
-use crate::registry::SystemInfo;
+use crate::families::systems::info::SystemInfo;
 use crate::spec::{Point, size_text};
 
 /// A running system. A thread for each member [polls](Self::poll) its status.

@@ -12,6 +12,7 @@ use super::lines::{LinesSession, driver_token};
 use super::placeholders::{MemberList, Placeholders};
 use super::template::Template;
 use crate::families::systems::adapter::{MemberPlan, System, SystemSession, SystemSettings};
+use crate::families::systems::info::SystemInfo;
 use crate::spec::{DescriptionFacts, DescriptionFile, Durability, Point};
 
 /// A system as its file describes it.
@@ -86,7 +87,7 @@ pub(crate) const CONNECTIONS: &str = "connections";
 impl Description {
     /// Returns the description of a point's system; `None` unless `--system` has added that.
     pub(crate) fn of(point: &Point) -> Option<&'static Self> {
-        point.cluster.protocol.info().system?.description
+        SystemInfo::of(point.cluster.protocol)?.description
     }
 
     pub(super) fn facts(&'static self) -> DescriptionFacts {

@@ -24,39 +24,46 @@ mod warnings;
 use quorumbench_protocols::Feature;
 
 use crate::bundled::configs;
+use crate::families::systems::adapter::keys::{ACCESS_SETTINGS, SYSTEM_SETTINGS};
 use crate::families::systems::adapter::secret::add_login;
 use crate::families::systems::described::commands::sample_settings;
 use crate::families::systems::described::description::{CONNECTIONS, Description};
 use crate::families::systems::described::encoding::MIN_UNIQUE_VALUE_BYTES;
 use crate::families::systems::described::programs::Programs;
-use crate::registry::{
-    self, ACCESS_SETTINGS, Family, OwnSetting, ProtocolInfo, SYSTEM_SETTINGS, SettingForm, SystemInfo,
-};
+use crate::families::systems::info::SystemInfo;
+use crate::family::Family;
 use crate::spec::checks::conflict::Conflict;
 use crate::spec::keys::{CLIENTS, ENTRY, MODE, PAYLOAD, PROTOCOL};
-use crate::spec::{DescriptionFile, EntryName, Key, Placement, Point, ReadsMode, Spec, SpecError};
+use crate::spec::{DescriptionFile, EntryName, Key, Placement, Point, ReadsMode, Spec};
+use crate::spec::{OwnSetting, ProtocolInfo, SettingForm};
+use crate::spec::{ProtocolName, SystemFacts};
 
-pub(crate) static FAMILY: Family = Family {
+pub static FAMILY: Family = Family {
+    describe: Some(info_of),
     conflict,
     preflight: |point| Description::of(point).map_or(Ok(()), |description| description.find_client_programs(point)),
-    subject: "your own system",
-    configs: configs!("system-curve" "system-failover" "system-faults" "system-gate" "system-drill"),
+    configs: &[(
+        "your own system",
+        configs!("system-curve" "system-failover" "system-faults" "system-gate" "system-drill"),
+    )],
     parts: &[results::PART],
     warning_kinds: warnings::WARNING_KINDS,
     ..Family::EMPTY
 };
 
 /// Parses a description, and returns its `ProtocolInfo`, which lives as long as the program.
-pub(crate) fn info_of(file: &DescriptionFile) -> Result<&'static ProtocolInfo, SpecError> {
-    let (description, lender) = parse::parse(file)?;
+pub(crate) fn info_of(file: &DescriptionFile) -> Result<&'static ProtocolInfo, String> {
+    let (description, lender) = parse::parse(file).map_err(|error| error.to_string())?;
     description.written_logins().iter().for_each(|login| add_login(login));
     Ok(Box::leak(Box::new(info(Box::leak(Box::new(description)), lender))))
 }
 
 /// Returns the changes that a described system makes to the bundled config with this name, in the form of `--set`.
 pub fn overrides(system: &str, config: &str) -> &'static [String] {
-    let description =
-        registry::known().into_iter().find(|info| info.name == system).and_then(|info| info.system?.description);
+    let description = ProtocolName::so_far()
+        .into_iter()
+        .find(|each| each.name() == system)
+        .and_then(|it| SystemInfo::of(it)?.description);
     let found = description.and_then(|description| description.overrides.iter().find(|(name, _)| *name == config));
     found.map_or(&[], |(_, overrides)| overrides)
 }
@@ -79,16 +86,17 @@ pub fn check_needs(points: &[Point]) -> Result<(), String> {
 }
 
 /// Describes a system. `lender` is the built-in one whose wire protocol it has.
-fn info(description: &'static Description, lender: Option<&ProtocolInfo>) -> ProtocolInfo {
-    let mut system = SystemInfo {
-        description: Some(description),
+fn info(description: &'static Description, lender: Option<ProtocolName>) -> ProtocolInfo {
+    let facts = SystemFacts {
+        connections_key: description.http().map(|_| CONNECTIONS),
         described: Some(description.facts()),
-        ..SystemInfo::new(description)
+        ..SystemFacts::NONE
     };
-    system.connections_key = description.http().map(|_| CONNECTIONS);
-    if let Some(SystemInfo { usual_port, needs_keys, stale_reads, removal, .. }) = lender.and_then(|info| info.system) {
+    let mut system = SystemInfo { facts, description: Some(description), ..SystemInfo::new(description) };
+    if let Some(SystemInfo { usual_port, needs_keys, stale_reads, removal, .. }) = lender.and_then(SystemInfo::of) {
         system = SystemInfo { usual_port, needs_keys, stale_reads, removal, ..system };
     }
+    let (system, lender): (&SystemInfo, _) = (Box::leak(Box::new(system)), lender.map(ProtocolName::info));
     let mut settings = SYSTEM_SETTINGS.to_vec();
     if lender.is_none_or(|info| info.settings.iter().any(|setting| setting.name == "ca")) {
         settings.extend(ACCESS_SETTINGS);
@@ -109,7 +117,7 @@ fn info(description: &'static Description, lender: Option<&ProtocolInfo>) -> Pro
         ports: 1 + description.peer_ports,
         settings: settings.leak(),
         min_checked_value_bytes: MIN_UNIQUE_VALUE_BYTES,
-        ..ProtocolInfo::of_system(&description.name, "system: described by a file that --system names", system)
+        ..system.protocol(&description.name, "system: described by a file that --system names")
     }
 }
 

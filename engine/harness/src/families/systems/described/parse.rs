@@ -6,12 +6,16 @@ use super::parse_http;
 use super::reader::{Entry, Table, parse_toml};
 use super::scope::{Place, Scope};
 use crate::bundled::BundledConfig;
+use crate::families::systems::adapter::keys::{PLAINTEXT_PASSWORD, SYSTEM_SETTINGS};
 use crate::families::systems::described::description::{CONNECTIONS, Description, Need, Wire};
 use crate::families::systems::described::placeholders::{DURABILITY, ELECTION_MS, HEARTBEAT_MS, MemberList, OF_DRIVER};
 use crate::families::systems::described::template::Template;
-use crate::registry::{self, PLAINTEXT_PASSWORD, ProtocolInfo, SYSTEM_SETTINGS};
+use crate::families::systems::info::SystemInfo;
+use crate::families::systems::{etcd, zookeeper};
+use crate::spec::ProtocolName;
 use crate::spec::parsing::logins::announces_login;
 use crate::spec::{DescriptionFile, Durability, Kind, Source, SpecError, kind_of};
+use crate::spec::{check_name, check_protocol_name};
 use crate::text::folded;
 
 #[rustfmt::skip]
@@ -21,7 +25,7 @@ const KEYS: [&str; 20] = [
 ];
 
 /// Returns a description, and the built-in system whose wire protocol it has.
-pub(crate) fn parse(file: &DescriptionFile) -> Result<(Description, Option<&'static ProtocolInfo>), SpecError> {
+pub(crate) fn parse(file: &DescriptionFile) -> Result<(Description, Option<ProtocolName>), SpecError> {
     let source = Source { file: shown_path(&file.path), text: &file.text };
     let document = parse_toml(&source)?;
     let table = Entry::whole(&source, &document).table()?.only(&KEYS, &advice)?;
@@ -122,12 +126,12 @@ fn advice(key: &str) -> Option<String> {
 
 fn name(entry: &Entry<'_>) -> Result<String, SpecError> {
     let name = entry.text()?;
-    registry::check_protocol_name(name, &registry::known()).map_err(|why| entry.error(&why, "choose another"))?;
+    check_protocol_name(name).map_err(|why| entry.error(&why, "choose another"))?;
     Ok(name.into())
 }
 
 fn check_own_name(entry: &Entry<'_>, scope: &Scope) -> Result<(), SpecError> {
-    registry::check_name(entry.name).map_err(|why| entry.name_error(&why, "rename it"))?;
+    check_name(entry.name).map_err(|why| entry.name_error(&why, "rename it"))?;
     if scope.is_taken(entry.name) {
         return Err(entry.name_error("has the name of another placeholder", "rename it"));
     }
@@ -295,7 +299,7 @@ fn files(entry: &Entry<'_>, stem: &Path, scope: &mut Scope) -> Result<Vec<(PathB
     Ok(vec![(path, scope.template(entry, entry.text()?, Place::Member)?)])
 }
 
-fn wire(table: &Table<'_>, scope: &mut Scope) -> Result<(Wire, Option<&'static ProtocolInfo>), SpecError> {
+fn wire(table: &Table<'_>, scope: &mut Scope) -> Result<(Wire, Option<ProtocolName>), SpecError> {
     let named = table.get("wire").map(|entry| Ok::<_, SpecError>((entry, folded(entry.text()?)))).transpose()?;
     let is_lines = table.get("http").is_none() && named.as_ref().is_none_or(|(_, name)| name == "lines");
     if is_lines {
@@ -312,8 +316,9 @@ fn wire(table: &Table<'_>, scope: &mut Scope) -> Result<(Wire, Option<&'static P
     if table.get("http").is_some() {
         return Err(entry.error("names another wire protocol than `[http]`", "leave one out"));
     }
-    match registry::built_in().find(|info| info.name == name).and_then(|info| Some((info, info.system?))) {
-        Some((info, system)) => Ok((Wire::Of(system.adapter), Some(info))),
+    let lender = [&etcd::INFO, &zookeeper::INFO].into_iter().find(|info| info.name == name).map(ProtocolName::of);
+    match lender.zip(lender.and_then(SystemInfo::of)) {
+        Some((lender, system)) => Ok((Wire::Of(system.adapter), Some(lender))),
         None => Err(entry.error(
             "must be \"lines\", \"http\", \"etcd\" or \"zookeeper\"",
             "a system with another protocol, such as RESP or its own gRPC, needs a `driver`",

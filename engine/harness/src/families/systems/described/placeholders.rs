@@ -7,10 +7,10 @@ use quorumbench_protocols::Settings;
 
 use super::template::Template;
 use crate::families::systems::adapter::SystemSettings;
+use crate::families::systems::adapter::keys::PLAINTEXT_PASSWORD;
 use crate::families::systems::adapter::secret::{password, user};
 use crate::families::systems::adapter::tls::machine_bundle;
 use crate::host::at_home;
-use crate::registry::PLAINTEXT_PASSWORD;
 use crate::spec::duration_text;
 use crate::spec::keys::value::AUTO;
 

@@ -9,7 +9,7 @@ use serde_json::json;
 use super::description::Description;
 use crate::check::witness::WitnessViolation;
 use crate::cluster::Measured;
-use crate::registry::{Findings, LinePart};
+use crate::family::{Findings, LinePart};
 use crate::spec::keys::{DURABILITY, ELECTION_TIMEOUT, MODE};
 use crate::spec::{Point, ReadsMode};
 

@@ -13,41 +13,45 @@ use std::process::Command;
 
 use quorumbench_protocols::{Feature, SettingError};
 
+use crate::families::systems::adapter::keys::{ACCESS_SETTINGS, CLIENT_SETTINGS, SYSTEM_SETTINGS, joined};
 use crate::families::systems::adapter::log::LogModel;
 use crate::families::systems::adapter::memory::{MemoryCost, MemoryModel};
 use crate::families::systems::adapter::{MemberPlan, System, SystemSession, SystemSettings};
-use crate::registry::{
-    ACCESS_SETTINGS, CLIENT_SETTINGS, OwnSetting, ProtocolInfo, SYSTEM_SETTINGS, SettingForm, SystemInfo, flattened,
-};
+use crate::families::systems::info::SystemInfo;
 use crate::spec::settings::routing::Routing;
+use crate::spec::{OwnSetting, ProtocolInfo, SettingForm, SystemFacts};
 pub(super) use login::{ENDPOINTS, login};
 use session::EtcdSession;
 
-pub(super) static INFO: ProtocolInfo = ProtocolInfo {
-    features: &[Feature::IndexReads, Feature::FollowerReads, Feature::StaleReads, Feature::Transfer],
-    settings: flattened!(OwnSetting, [&SYSTEM_SETTINGS, &CLIENT_SETTINGS, &ACCESS_SETTINGS, &SETTINGS]),
-    differences: Some("a whole service, which also speaks gRPC and keeps revisions in a database"),
-    ..ProtocolInfo::of_system(
-        "etcd",
-        "system: etcd, started by the run or at the endpoints in [etcd]",
-        SystemInfo {
-            usual_port: Some(2379),
-            usual_quota: Some(2 << 30),
-            // A request has at most 1.5 MiB.
-            max_value_bytes: 1535 << 10,
-            tells_value_limit: true,
-            has_mutual_tls: true,
-            has_versions: true,
-            has_watches: true,
-            routing: Some(Routing::RoundRobin),
-            memory: &MEMORY,
-            log: Some(LOG),
-            limit_questions: &[metrics::question],
-            removal: Some("etcdctl del --prefix ROOT/"),
-            variables: Some(login::variables),
-            ..SystemInfo::new(&Etcd)
-        },
-    )
+pub(super) static INFO: ProtocolInfo =
+    ProtocolInfo {
+        features: &[Feature::IndexReads, Feature::FollowerReads, Feature::StaleReads, Feature::Transfer],
+        settings: &joined::<{ SYSTEM_SETTINGS.len() + CLIENT_SETTINGS.len() + ACCESS_SETTINGS.len() + SETTINGS.len() }>(
+            &[&SYSTEM_SETTINGS, &CLIENT_SETTINGS, &ACCESS_SETTINGS, &SETTINGS],
+        ),
+        differences: Some("a whole service, which also speaks gRPC and keeps revisions in a database"),
+        ..SYSTEM.protocol("etcd", "system: etcd, started by the run or at the endpoints in [etcd]")
+    };
+
+pub(super) static SYSTEM: SystemInfo = SystemInfo {
+    facts: SystemFacts {
+        has_versions: true,
+        has_watches: true,
+        routing: Some(Routing::RoundRobin),
+        variables: Some(login::variables),
+        ..SystemFacts::NONE
+    },
+    usual_port: Some(2379),
+    usual_quota: Some(2 << 30),
+    // A request has at most 1.5 MiB.
+    max_value_bytes: 1535 << 10,
+    tells_value_limit: true,
+    has_mutual_tls: true,
+    memory: &MEMORY,
+    log: Some(LOG),
+    limit_questions: &[metrics::question],
+    removal: Some("etcdctl del --prefix ROOT/"),
+    ..SystemInfo::new(&Etcd)
 };
 
 /// Resident memory. It includes the database's pages for the last writes, and the garbage by which Go lets a heap double.

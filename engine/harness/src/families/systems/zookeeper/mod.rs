@@ -12,44 +12,51 @@ use std::time::Duration;
 
 use quorumbench_protocols::{Feature, SettingError};
 
+use crate::families::systems::adapter::keys::{CLIENT_SETTINGS, SYSTEM_SETTINGS, joined};
 use crate::families::systems::adapter::log::{LogModel, SnapshotModel};
 use crate::families::systems::adapter::{MemberPlan, System, SystemSession, SystemSettings};
-use crate::registry::{CLIENT_SETTINGS, OwnSetting, ProtocolInfo, SYSTEM_SETTINGS, SettingForm, SystemInfo, flattened};
+use crate::families::systems::info::SystemInfo;
 use crate::spec::settings::routing::Routing;
+use crate::spec::{OwnSetting, ProtocolInfo, SettingForm, SystemFacts};
 
 pub(super) static INFO: ProtocolInfo = ProtocolInfo {
     features: &[Feature::IndexReads, Feature::SyncedReads, Feature::StaleReads],
     elects_on_disconnect: true,
-    settings: flattened!(OwnSetting, [&SYSTEM_SETTINGS, &CLIENT_SETTINGS, &SETTINGS]),
+    settings: &joined::<{ SYSTEM_SETTINGS.len() + CLIENT_SETTINGS.len() + SETTINGS.len() }>(&[
+        &SYSTEM_SETTINGS,
+        &CLIENT_SETTINGS,
+        &SETTINGS,
+    ]),
     differences: Some("a whole service, which also keeps sessions and a tree of nodes, in a JVM"),
-    ..ProtocolInfo::of_system(
-        "zookeeper",
-        "system: ZooKeeper, started by the run or at the endpoints in [zookeeper]",
-        SystemInfo {
-            usual_port: Some(2181),
-            // A request has less than 1 MiB (`jute.maxbuffer`).
-            max_value_bytes: 1023 << 10,
-            needs_keys: true,
-            routing: Some(Routing::Sessions),
-            has_mutual_tls: true,
-            has_versions: true,
-            keeps_versions: false,
-            memory: &memory::MODEL,
-            log: Some(LOG),
-            limit_questions: &[
-                status::heap_question,
-                status::connections_question,
-                status::data_question,
-                status::nodes_question,
-            ],
-            connection_limit: Some("the members' maxClientCnxns (60 by default)"),
-            // Each question is a line in the member's log.
-            status_pause: Duration::from_secs(1),
-            removal: Some("zkCli.sh deleteall ROOT"),
-            stale_reads: Some("ZOOKEEPER-1675"),
-            ..SystemInfo::new(&ZooKeeper)
-        },
-    )
+    ..SYSTEM.protocol("zookeeper", "system: ZooKeeper, started by the run or at the endpoints in [zookeeper]")
+};
+
+pub(super) static SYSTEM: SystemInfo = SystemInfo {
+    facts: SystemFacts {
+        has_versions: true,
+        routing: Some(Routing::Sessions),
+        connection_limit: Some("the members' maxClientCnxns (60 by default)"),
+        ..SystemFacts::NONE
+    },
+    usual_port: Some(2181),
+    // A request has less than 1 MiB (`jute.maxbuffer`).
+    max_value_bytes: 1023 << 10,
+    needs_keys: true,
+    has_mutual_tls: true,
+    keeps_versions: false,
+    memory: &memory::MODEL,
+    log: Some(LOG),
+    limit_questions: &[
+        status::heap_question,
+        status::connections_question,
+        status::data_question,
+        status::nodes_question,
+    ],
+    // Each question is a line in the member's log.
+    status_pause: Duration::from_secs(1),
+    removal: Some("zkCli.sh deleteall ROOT"),
+    stale_reads: Some("ZOOKEEPER-1675"),
+    ..SystemInfo::new(&ZooKeeper)
 };
 
 /// The transaction log and the snapshots. Creating and removing a key are writes too, and each snapshot holds all data

@@ -10,6 +10,7 @@ use parking_lot::Mutex;
 use crate::families::systems::adapter::growth::{Growth, logged_writes};
 use crate::families::systems::adapter::log::{LogModel, LoggedWrites};
 use crate::families::systems::adapter::memory::{MemoryAccount, MemoryModel};
+use crate::families::systems::info::SystemInfo;
 use crate::spec::{OperationKind, Point, size_text};
 use crate::text::mib_text;
 
@@ -54,7 +55,7 @@ impl Residue {
         if !point.is_attached() {
             return None;
         }
-        let info = point.cluster.protocol.info().system?;
+        let info = SystemInfo::of(point.cluster.protocol)?;
         let log_model = info.log?;
         let earlier = EARLIER.lock().remove(&point.cluster_name()).unwrap_or_default();
         let [max_log_bytes, max_memory_bytes] =
@@ -195,7 +196,7 @@ mod tests {
         let set: Vec<String> = set.iter().map(ToString::to_string).collect();
         let spec = Spec::parse(&config, "x.toml", &set).expect("a config");
         let point = spec.points().remove(0);
-        let info = point.cluster.protocol.info().system.expect("a system");
+        let info = SystemInfo::of(point.cluster.protocol).expect("a system");
         let mut residue = Residue::new(&point).expect("a user's cluster");
         let decision = residue.admit(Growth::of(&point, info, spec.run()));
         (residue, decision)

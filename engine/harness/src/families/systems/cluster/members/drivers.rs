@@ -16,9 +16,9 @@ use crate::families::systems::adapter::SystemSettings;
 use crate::families::systems::adapter::growth::KeyLayout;
 use crate::families::systems::described::description::Description;
 use crate::families::systems::described::encoding::key_text;
+use crate::families::systems::info::SystemInfo;
 use crate::packets::Network;
 use crate::process::ports::{ReservedPort, reserve};
-use crate::registry::SystemInfo;
 use crate::spec::{Placement, Point};
 
 /// The drivers of all clients, which take no faults. Dropping them ends their processes, and removes their files.

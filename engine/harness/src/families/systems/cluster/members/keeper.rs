@@ -16,6 +16,7 @@ use super::MemberProcesses as _;
 use super::local::LocalMembers;
 use crate::cluster::real::endpoint::fresh_run;
 use crate::families::systems::adapter::ClusterPlan;
+use crate::families::systems::info::SystemInfo;
 use crate::packets::Network;
 use crate::process::channel::{Inlet, Outlet};
 use crate::process::child::{self, ChildError};
@@ -81,7 +82,7 @@ pub fn keeper() -> Result<(), ChildError> {
         let _ = outlet.send(&Err::<(), _>(KeeperFailure { message: error.to_string(), log }));
         ChildError::Failed
     };
-    let info = point.cluster.protocol.info().system.ok_or_else(by_hand)?;
+    let info = SystemInfo::of(point.cluster.protocol).ok_or_else(by_hand)?;
     // Keepers that share a host have a folder each.
     let members = LocalMembers::new(&point, info.adapter, fresh_run(), &plan, filters_syncs);
     let mut members = members.map_err(|error| fail(error, Vec::new()))?;

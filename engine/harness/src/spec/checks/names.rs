@@ -1,15 +1,15 @@
 //! The rules for the names of added protocols and of their settings. An error continues a sentence that begins with the name.
 
-use super::ProtocolInfo;
-use crate::spec::is_top_level;
+use crate::spec::keys::is_top_level;
+use crate::spec::settings::protocol::ProtocolName;
 
-/// Requires a name that neither one of these protocols nor a table of configs has.
-pub fn check_protocol_name(name: &str, others: &[&ProtocolInfo]) -> Result<(), String> {
+/// Requires a name that no protocol and no table of configs has.
+pub fn check_protocol_name(name: &str) -> Result<(), String> {
     check_name(name)?;
     // Configs may leave these characters out.
     let folded = |name: &str| name.replace(['-', '_'], "");
-    if let Some(other) = others.iter().find(|other| folded(other.name) == folded(name)) {
-        return Err(format!("is taken by the protocol {}: each protocol needs a name of its own", other.name));
+    if let Some(other) = ProtocolName::so_far().iter().find(|other| folded(other.name()) == folded(name)) {
+        return Err(format!("is taken by the protocol {other}: each protocol needs a name of its own"));
     }
     if is_top_level(name) {
         return Err("is taken by a key or table of configs: a protocol's settings are in a table of its name".into());

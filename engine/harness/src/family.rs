@@ -2,31 +2,78 @@
 
 use std::time::Duration;
 
-use quorumbench_node::client::Workload;
-use quorumbench_node::replica::store::Coordination;
-use quorumbench_protocols::{Config, NodeId};
-use schemars::{Schema, SchemaGenerator};
 use serde_json::Value as Json;
 
-use super::ProtocolInfo;
 use crate::bundled::BundledConfig;
+use crate::bundled::SUBJECTS;
 use crate::check::witness::WitnessViolation;
 use crate::cluster::Measured;
+use crate::cluster::faults::running::SYSTEM_RUNNER;
+use crate::cluster::nodes::build::BUILDERS;
+use crate::cluster::nodes::client::{NewWorkload, WORKLOADS};
+use crate::cluster::nodes::replica::{COORDINATIONS, NewCoordination};
+use crate::cluster::{Builder, SystemRunner};
+use crate::diagnosis::doubts::FAMILY_WARNINGS;
 use crate::diagnosis::doubts::WarningKind;
-use crate::figures::{ResultKind, Table, TradeOff};
+use crate::figures::{FAMILY_KINDS, FAMILY_TABLES, ResultKind, Table};
+use crate::installed::Installed;
+use crate::results::{PART_SCHEMAS, PartSchema};
 use crate::results::{PointRecord, PointWarning};
 use crate::runner::Runner;
 use crate::spec::checks::conflict::Conflict;
-use crate::spec::{Key, Point, Spec};
-use crate::trials::hosts::ServeHost;
+use crate::spec::keys::FAMILY_KEYS;
+use crate::spec::{
+    CONFLICTS, DESCRIBE, Describe, Key, NOTES, Point, ProtocolInfo, ProtocolName, SETTLING_TIMES, Spec,
+    TRIALS_OF_FAMILIES, Trials,
+};
+
+static FAMILIES: Installed<&Family> = Installed::empty();
+
+/// Returns the families of this program.
+pub fn families() -> impl Iterator<Item = &'static Family> {
+    FAMILIES.iter().copied()
+}
+
+/// Gives each layer its part of these families. Keys, metrics and exports follow their order.
+///
+/// # Panics
+/// If families have been installed, or a config has been read.
+pub fn install(list: impl IntoIterator<Item = &'static Family>) {
+    FAMILIES.fill(list.into_iter());
+    for &info in families().flat_map(|family| family.protocols) {
+        assert!(ProtocolName::add(info), "families are installed before a config is read");
+    }
+    DESCRIBE.fill(families().filter_map(|family| family.describe));
+    FAMILY_KEYS.fill(families().flat_map(|family| family.keys).copied());
+    CONFLICTS.fill(families().map(|family| family.conflict));
+    NOTES.fill(families().map(|family| family.note));
+    SETTLING_TIMES.fill(families().map(|family| family.settling_time));
+    TRIALS_OF_FAMILIES.fill(families().flat_map(|family| {
+        let protocols = family.protocols.iter().copied().map(ProtocolName::of);
+        protocols.filter(|protocol| !protocol.orders()).zip(family.trials.iter().cycle())
+    }));
+    FAMILY_TABLES.fill(families().flat_map(|family| family.tables).copied());
+    FAMILY_KINDS.fill(families().flat_map(|family| family.results).copied());
+    SUBJECTS.fill(families().flat_map(|family| family.configs).copied());
+    BUILDERS.fill(families().flat_map(|family| family.builders).copied());
+    SYSTEM_RUNNER.fill(families().filter_map(|family| family.system_runner));
+    WORKLOADS.fill(families().map(|family| family.workload));
+    COORDINATIONS.fill(families().map(|family| family.coordination));
+    PART_SCHEMAS.fill(families().flat_map(|family| family.parts).map(|part| (part.key, part.schema)));
+    FAMILY_WARNINGS.fill(families().flat_map(|family| family.warning_kinds));
+}
 
 /// Protocols or workloads that belong together. A family names what it has, and takes the rest from `EMPTY`.
 pub struct Family {
-    pub(crate) protocols: &'static [&'static ProtocolInfo],
+    pub protocols: &'static [&'static ProtocolInfo],
+    /// The builder of each protocol with a log, by its name.
+    pub builders: &'static [(&'static str, Builder)],
+    pub system_runner: Option<SystemRunner>,
+    pub describe: Option<Describe>,
     /// The sections of the config, declared by `table!`.
-    pub(crate) keys: &'static [&'static Key],
+    pub keys: &'static [&'static Key],
     /// Finds settings that exclude each other. It is asked about the points of all families.
-    pub(crate) conflict: fn(&Point) -> Option<Conflict>,
+    pub conflict: fn(&Point) -> Option<Conflict>,
     /// Says why a point cannot run with this build or on this machine. It is asked before a run, and not about stored ones.
     pub preflight: fn(&Point) -> Result<(), String>,
     /// Returns its notes about a whole run, such as all that it adds to a cluster.
@@ -34,17 +81,16 @@ pub struct Family {
     /// Returns its notes about a search in place of those, from the heaviest run of each candidate.
     pub search_notes: fn(&[Spec]) -> Vec<String>,
     /// Returns a note, shown before the run, on settings that hardly work at a point.
-    pub(crate) note: fn(&Point) -> Option<String>,
+    pub note: fn(&Point) -> Option<String>,
     /// Returns its own way to run a point; `None` where clients send commands to a cluster, or the point is not its own.
     pub runner: fn(&Point) -> Option<&'static dyn Runner>,
-    pub(crate) trials: Option<Trials>,
-    /// The words under which `quorumbench list all` names its configs.
-    pub(crate) subject: &'static str,
-    pub(crate) configs: &'static [BundledConfig],
-    pub(crate) workload: NewWorkload,
-    pub(crate) coordination: NewCoordination,
+    pub trials: Option<Trials>,
+    /// Its bundled configs, under the words by which `quorumbench list all` groups them.
+    pub configs: &'static [(&'static str, &'static [BundledConfig])],
+    pub workload: NewWorkload,
+    pub coordination: NewCoordination,
     /// Returns the time that its users' work may go on after the window, without a fault.
-    pub(crate) settling_time: fn(&Point) -> Duration,
+    pub settling_time: fn(&Point) -> Duration,
     /// Verifies its own properties of a run with commands, after those of the logs.
     pub check: fn(&Point, &Measured) -> Result<(), WitnessViolation>,
     /// Says what the check has shown of these runs, if any is its own.
@@ -56,18 +102,19 @@ pub struct Family {
     /// The title of the report's section with these tables.
     pub title: &'static str,
     /// Kinds of result lines that only it has, with their figures.
-    pub(crate) results: &'static [&'static ResultKind],
-    /// The trade-off between time and cost in those results.
-    pub(crate) trade_off: Option<TradeOff>,
+    pub results: &'static [&'static ResultKind],
     /// The rows of its warnings, with their rules, and of its losses and violations.
-    pub(crate) warning_kinds: &'static [WarningKind],
+    pub warning_kinds: &'static [WarningKind],
     /// The figures of an answer without a question, where a point has any of its `tables`.
     pub main: &'static [&'static str],
 }
 
 impl Family {
-    pub(crate) const EMPTY: Self = Self {
+    pub const EMPTY: Self = Self {
         protocols: &[],
+        builders: &[],
+        system_runner: None,
+        describe: None,
         keys: &[],
         conflict: |_| None,
         preflight: |_| Ok(()),
@@ -76,7 +123,6 @@ impl Family {
         note: |_| None,
         runner: |_| None,
         trials: None,
-        subject: "",
         configs: &[],
         workload: |_, _, _, _| None,
         coordination: |_, _, _| None,
@@ -87,17 +133,10 @@ impl Family {
         tables: &[],
         title: "",
         results: &[],
-        trade_off: None,
         warning_kinds: &[],
         main: &[],
     };
 }
-
-/// Returns a family's source of a client's commands, from the client's id and seed, and whether the run is checked.
-type NewWorkload = fn(&Point, NodeId, u64, bool) -> Option<Box<dyn Workload>>;
-
-/// Returns a family's part in a replica of a store, from the replica's settings and seed.
-type NewCoordination = fn(&Point, &Config, u64) -> Option<Box<dyn Coordination>>;
 
 /// The properties that the check of some runs has shown.
 pub struct Checked {
@@ -112,7 +151,7 @@ pub struct Checked {
 pub struct LinePart {
     pub key: &'static str,
     pub of: Examine,
-    pub(crate) schema: fn(&mut SchemaGenerator) -> Schema,
+    pub schema: PartSchema,
 }
 
 /// Returns the findings about a run, which is checked if the flag is set; `None` for a point of another family.
@@ -136,33 +175,3 @@ pub struct Findings {
     /// The lost writes of each fault, if the family counts them; `None` for a count that it could not take.
     pub lost: Vec<Option<u64>>,
 }
-
-/// The trials of those protocols of a family that order no commands.
-pub(crate) struct Trials {
-    /// The key for the number of trials.
-    pub(crate) count: &'static Key,
-    /// Estimates the time that all trials of a point take on one core.
-    pub(crate) estimate: fn(&Point) -> Duration,
-    /// The help for a config that has `[[faults]]`.
-    pub(crate) faults: &'static str,
-    /// `None` if its nodes use no transport.
-    pub(crate) serve_host: Option<ServeHost>,
-    #[cfg(feature = "fuzzing")]
-    pub(crate) feed_host: Option<fn(&Point, &[quorumbench_protocols::Frame])>,
-}
-
-/// A protocol or setting that a point needs to have a family's figures.
-#[derive(Debug)]
-pub struct Requirement {
-    /// The words after "needs", in terms of the config.
-    pub(crate) text: &'static str,
-    pub(crate) is_met: fn(&Point) -> bool,
-}
-
-impl PartialEq for Requirement {
-    fn eq(&self, other: &Self) -> bool {
-        self.text == other.text
-    }
-}
-
-impl Eq for Requirement {}
