@@ -23,6 +23,12 @@ use crate::support::repository::root;
 /// The commits whose formats differ, oldest first.
 const COMMITS: [&str; 7] = ["18ab0b5", "6e15524", "eb3fa8a7", "66119bac", "5c166de9", "2aa23cff", "bdac99e8"];
 
+/// The stored values that reading changes, each with the migration that does so.
+const MIGRATED: [(&str, &str); 2] = [
+    ("eb3fa8a7-forks: /spec/cluster/snapshot_slots", "clear_unused_snapshots"),
+    ("eb3fa8a7-forks: /axes/snapshot_slots", "clear_unused_snapshot_axis"),
+];
+
 fn stored(folder: &str) -> PathBuf {
     root().join("engine/tests/data/stored").join(folder)
 }
@@ -56,10 +62,13 @@ fn lost(stored: &Json, read: &Json) -> Vec<String> {
     }
 }
 
-/// Returns the lost values of a stored folder, each with the folder's name.
+/// Returns the lost values of a stored folder, each with the folder's name. Those that a migration changes are left out.
 fn lost_in(folder: &Path, stored: &Json, read: &Json) -> Vec<String> {
     let name = folder.file_name().expect("a name").display();
-    lost(stored, read).iter().map(|place| format!("{name}: {place}")).collect()
+    let is_migrated = |lost: &String| {
+        MIGRATED.iter().any(|(place, by)| place == lost && MIGRATIONS.iter().any(|(name, _)| name == by))
+    };
+    lost(stored, read).iter().map(|place| format!("{name}: {place}")).filter(|lost| !is_migrated(lost)).collect()
 }
 
 fn through<T: Serialize + DeserializeOwned>(line: &Json) -> Json {
@@ -107,6 +116,15 @@ fn a_stored_run_can_be_drawn_exported_and_compared() {
     }
 }
 
+/// Returns a stored config without the keys that apply to none of its points. Reading gives those today's defaults.
+fn used(config: &Json, spec: &Spec) -> Json {
+    let mut config = config.clone();
+    for key in Spec::keys().iter().filter(|key| !spec.uses(key)) {
+        config.pointer_mut(&format!("/{}/{}", key.section, key.name)).map(Json::take);
+    }
+    config
+}
+
 #[test]
 fn every_value_of_a_stored_manifest_survives_reading() {
     let mut losses = BTreeSet::new();
@@ -115,11 +133,11 @@ fn every_value_of_a_stored_manifest_survives_reading() {
         let read = StoredRun::read(&path).expect("a run").manifest;
         losses.extend(lost_in(&path, &written, &read));
         if let Some(config) = read.get("spec") {
-            let spec = Spec::from_resolved(config, "manifest.json");
-            // Only a program that was given the description knows the keys of a described system.
-            let is_foreign = read.get("protocols").is_some();
-            if spec.is_ok() || !is_foreign {
-                losses.extend(lost_in(&path, config, &spec.expect("a config").resolved()));
+            match Spec::from_resolved(config, "manifest.json") {
+                Ok(spec) => losses.extend(lost_in(&path, &used(config, &spec), &spec.resolved())),
+                // Only a program that was given the description knows the keys of a described system.
+                Err(_) if read.get("protocols").is_some() => {}
+                Err(error) => losses.extend([format!("{}: {error}", path.display())]),
             }
         }
     }
@@ -133,7 +151,8 @@ fn every_value_of_a_stored_line_survives_reading() {
         let mut unmatched: Vec<Json> = StoredRun::read(&path).expect("a run").points.into_values().flatten().collect();
         for written in lines(&path.join("points.jsonl")) {
             let is_same = |read: &Json| {
-                lost(&written["axes"], &read["axes"]).is_empty()
+                let is_other_axis = |place: &String| place.contains(": /axes/");
+                !lost_in(&path, &written, read).iter().any(is_other_axis)
                     && ["repetition", "seed"].iter().all(|key| read[key] == written[key])
             };
             let at = unmatched.iter().position(is_same).unwrap_or_else(|| panic!("{} lacks a line", path.display()));
@@ -183,16 +202,16 @@ fn no_migration_changes_a_run_of_the_latest_format() {
     }
 }
 
-/// Resumes a copy of a search, and returns its document and its steps.
-fn resumed(document: &Json, steps: &str) -> (Json, String) {
+/// Resumes a copy of a search, and returns the exit code, the document and the steps.
+fn resumed(document: &Json, steps: &str) -> (Option<i32>, Json, String) {
     let desk = Desk::new("");
     fs::create_dir(desk.path("search")).expect("a folder");
     fs::write(desk.path("search/tune.json"), document.to_string()).expect("written");
     fs::write(desk.path("search/steps.jsonl"), steps).expect("written");
     let said = desk.run(&["tune", "--resume", "search", "--quiet", "--json"]);
     let after = whole(&said.out);
-    assert!(said.code.is_some() && after["state"] == "complete", "{said:?}");
-    (after, text(&desk.path("search/steps.jsonl")))
+    assert!(after["state"] == "complete", "{said:?}");
+    (said.code, after, text(&desk.path("search/steps.jsonl")))
 }
 
 fn search(name: &str) -> (Json, String) {
@@ -212,17 +231,17 @@ fn every_value_of_a_stored_step_survives_reading() {
 #[test]
 fn a_finished_search_shows_its_stored_outcome() {
     let (document, steps) = search("18ab0b5-finished");
-    let (shown, steps_after) = resumed(&document, &steps);
+    let (code, shown, steps_after) = resumed(&document, &steps);
     assert_eq!(lost(&document, &shown), [""; 0]);
     assert_eq!(lost(&document["outcome"], &through::<TuneOutcome>(&document["outcome"])), [""; 0]);
-    // The load generator was the bottleneck of this search.
-    assert_eq!(shown["verdict"], "invalid");
+    // The load generator was the bottleneck of this search, so it is invalid.
+    assert_eq!(code, Some(5));
     assert!(steps == steps_after, "a stored step was measured again");
 }
 
 /// Resumes a search, and checks that it keeps its steps. Returns the trials of those that it adds.
 fn added_trials(document: &Json, steps: &str) -> Vec<Json> {
-    let (after, steps_after) = resumed(document, steps);
+    let (_, after, steps_after) = resumed(document, steps);
     assert!(after["outcome"].is_object(), "{after}");
     trials(steps_after.strip_prefix(steps).expect("the stored steps come first"))
 }

@@ -9,6 +9,7 @@ use std::sync::LazyLock;
 use serde::Deserialize as _;
 use serde_json::{Map, Value as Json};
 
+use crate::spec::keys::value::AUTO;
 use crate::spec::keys::{PRELOAD, THREADS};
 use crate::spec::{Mover, PreloadName, ThreadsName};
 
@@ -21,13 +22,15 @@ pub enum Migration {
 }
 
 /// All migrations by name, in the order in which they apply.
-pub const MIGRATIONS: [(&str, Migration); 10] = [
+pub const MIGRATIONS: [(&str, Migration); 12] = [
     ("add_check", Migration::Manifest(add_check)),
     ("add_points", Migration::Manifest(add_points)),
     ("add_defaults", Migration::Manifest(add_defaults)),
     ("add_seed_rules", Migration::Manifest(add_seed_rules)),
     ("add_roles", Migration::Manifest(add_roles)),
     ("clear_virtual_machine", Migration::Manifest(clear_virtual_machine)),
+    ("clear_unused_snapshots", Migration::Manifest(clear_unused_snapshots)),
+    ("clear_unused_snapshot_axis", Migration::Line(clear_unused_snapshot_axis)),
     ("add_mover", Migration::Line(add_mover)),
     ("add_shared_threads", Migration::Line(add_shared_threads)),
     ("add_system_arguments", Migration::Line(add_system_arguments)),
@@ -110,6 +113,28 @@ fn add_roles(manifest: &mut Json) {
 fn clear_virtual_machine(manifest: &mut Json) {
     if manifest["host"]["cpu"].is_null() && manifest["host"]["virtual_machine"] == false {
         manifest["host"]["virtual_machine"] = Json::Null;
+    }
+}
+
+/// The default of `cluster.snapshot_slots` before `auto`. Nakamoto takes no snapshots, and refuses all but today's default.
+const FIXED_SNAPSHOT_SLOTS: u64 = 1 << 20;
+
+/// Gives a run of Nakamoto today's default, so that its config reads back.
+fn clear_unused_snapshots(manifest: &mut Json) {
+    if manifest["spec"]["cluster"]["protocol"] != "nakamoto" {
+        return;
+    }
+    for place in ["/spec/cluster/snapshot_slots", "/defaults/cluster/snapshot_slots"] {
+        if let Some(slots) = manifest.pointer_mut(place).filter(|slots| **slots == FIXED_SNAPSHOT_SLOTS) {
+            *slots = AUTO.into();
+        }
+    }
+}
+
+/// Makes the lines of such a run agree with its manifest.
+fn clear_unused_snapshot_axis(line: &mut Json, manifest: &Json) {
+    if manifest["spec"]["cluster"]["protocol"] == "nakamoto" && line["axes"]["snapshot_slots"] == FIXED_SNAPSHOT_SLOTS {
+        line["axes"]["snapshot_slots"] = AUTO.into();
     }
 }
 
