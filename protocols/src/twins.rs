@@ -16,7 +16,7 @@ use crate::prng::Prng;
 use crate::settings::{SettingError, Settings};
 use crate::wire::{Malformed, Nanos, NodeId, PeerSet, Recipients, Slot};
 
-/// A node of `P` that has a twin if it is the [`LIAR`].
+/// A node of `P` that has a twin if it is the [`BYZANTINE_REPLICA`].
 #[derive(Debug)]
 pub struct Twins<P> {
     first: P,
@@ -38,7 +38,7 @@ struct Second<P> {
 }
 
 /// The replica that lies.
-pub const LIAR: NodeId = NodeId(0);
+pub const BYZANTINE_REPLICA: NodeId = NodeId(0);
 /// A switch among the [`Settings`] that keeps the Byzantine replica honest.
 pub const IS_HONEST: &str = "twins.honest";
 /// A duration among the [`Settings`], after which the halves are drawn again at random.
@@ -47,7 +47,7 @@ pub const REDRAW: &str = "twins.redraw";
 impl<P: Protocol> Twins<P> {
     fn of(config: &Config, seed: u64, copy: impl Fn(u64) -> Result<P, Malformed>) -> Result<Self, Malformed> {
         let first = copy(seed)?;
-        if config.id != LIAR {
+        if config.id != BYZANTINE_REPLICA {
             return Ok(Self { first, second: None });
         }
         let mut prng = Prng::new(seed).fork(1);

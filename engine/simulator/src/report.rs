@@ -122,8 +122,8 @@ pub fn failure(outcome: &SeedOutcome, failure: &Failure, replay: &str) -> String
         let commands = if outcome.scenario.forwards { "forward" } else { "redirect" };
         line(format_args!("followers serve reads and {commands} commands"));
     }
-    if cluster.observers > 0 {
-        line(format_args!("observers the last {} of the replicas", cluster.observers));
+    if cluster.learners > 0 {
+        line(format_args!("observers the last {} of the replicas", cluster.learners));
     }
     let quorums = cluster.quorums;
     if quorums != Quorums::majorities(cluster.voters()) {

@@ -69,7 +69,7 @@ pub(crate) fn run_refereed<P: CheckedProtocol>(
     let mut scenario = Scenario::draw(seed, &overrides, &P::ABILITIES);
     if P::FEATURES.contains(&Feature::NeedsPeers) && scenario.cluster.voters() < 2 {
         overrides.cluster =
-            Some(SimCluster { replicas: 3, observers: 0, quorums: Quorums::majorities(3), ..scenario.cluster });
+            Some(SimCluster { replicas: 3, learners: 0, quorums: Quorums::majorities(3), ..scenario.cluster });
         scenario = Scenario::draw(seed, &overrides, &P::ABILITIES);
     }
     let mut world = World::<P>::new(scenario.clone(), Variant::PLAIN, guest, print);

@@ -53,8 +53,8 @@ pub struct Scenario {
 pub struct SimCluster {
     /// Number of replicas.
     pub replicas: usize,
-    /// Number of observers, which receive everything but never vote. They are the last replicas.
-    pub observers: usize,
+    /// Number of learners, which receive everything but never vote. They are the last replicas.
+    pub learners: usize,
     /// Maximum number of slots in flight.
     pub window: usize,
     /// Maximum number of commands in a batch.
@@ -82,7 +82,7 @@ pub struct ScenarioOverrides {
     pub length: Option<u64>,
     /// Read mode of the clients.
     pub reads: Option<ReadsMode>,
-    /// Forces follower reads on or off, and with them the chance of forwarding and observers. By default one scenario
+    /// Forces follower reads on or off, and with them the chance of forwarding and learners. By default one scenario
     /// in three has them.
     pub any_node: Option<bool>,
     /// Bug to plant, if any. This needs the feature `mutants`.
@@ -114,7 +114,7 @@ impl SimCluster {
     pub(super) fn of(point: &Point) -> Self {
         Self {
             replicas: if point.is_sharded() { point.copies() } else { point.cluster.replicas },
-            observers: point.cluster.observers,
+            learners: point.cluster.learners,
             window: point.batch.window,
             commands: point.batch.commands,
             payload: point.load.payload,
@@ -126,7 +126,7 @@ impl SimCluster {
 
     /// Returns the number of voters, which are the first replicas.
     pub(super) const fn voters(&self) -> usize {
-        self.replicas - self.observers
+        self.replicas - self.learners
     }
 }
 
@@ -152,10 +152,10 @@ impl Scenario {
         }
         let mut cluster = overrides.cluster.unwrap_or_else(|| cluster(&mut root.fork(2)));
         let any_node = overrides.any_node.unwrap_or_else(|| root.fork(23).below(3) == 0);
-        // Changes of membership and flexible quorums need many voters, so their protocols have observers less often.
+        // Changes of membership and flexible quorums need many voters, so their protocols have learners less often.
         let may_observe = any_node || !(abilities.members || abilities.quorums);
         if abilities.observers && may_observe && overrides.cluster.is_none() {
-            cluster.observers = observers(&mut root.fork(8), cluster.replicas);
+            cluster.learners = learners(&mut root.fork(8), cluster.replicas);
             cluster.quorums = Quorums::majorities(cluster.voters());
         }
         if abilities.quorums && overrides.cluster.is_none() {
@@ -258,7 +258,7 @@ fn cluster(prng: &mut Prng) -> SimCluster {
     let replicas = pick(prng, &[1, 3, 3, 3, 5, 5, 5, 7]);
     SimCluster {
         quorums: Quorums::majorities(replicas),
-        observers: 0,
+        learners: 0,
         replicas,
         window: pick(prng, &[4, 8, 32, 32]),
         commands: pick(prng, &[1, 4, 16]),
@@ -275,8 +275,8 @@ fn quorums(prng: &mut Prng, replicas: usize) -> Quorums {
     if prng.below(3) == 0 { flexible } else { Quorums::majorities(replicas) }
 }
 
-/// Draws a number of observers, which may be above zero in one of three scenarios.
-fn observers(prng: &mut Prng, replicas: usize) -> usize {
+/// Draws a number of learners, which may be above zero in one of three scenarios.
+fn learners(prng: &mut Prng, replicas: usize) -> usize {
     let most = (replicas as u64 - 1) / 2;
     if prng.below(3) == 0 { prng.below(most + 1) as usize } else { 0 }
 }

@@ -130,7 +130,7 @@ impl<P: CheckedProtocol> World<P> {
             let client = if swaps { client.swapping(root.fork(500 + at as u64).next_u64()) } else { client };
             // Without a leader every replica may propose, so clients start at different ones and make them compete.
             if P::LEADERLESS {
-                client.at_home_at(NodeId((at % (count - scenario.cluster.observers)) as u32))
+                client.at_home_at(NodeId((at % (count - scenario.cluster.learners)) as u32))
             } else if scenario.forwards {
                 client.entering_at(NodeId((at % count) as u32))
             } else {

@@ -64,10 +64,10 @@ fn under_zab_every_replica_answers_linearizable_reads() {
 #[ignore = "long"]
 fn under_zab_followers_answer_linearizable_reads_on_real_threads() {
     let death = Fault::new(Duration::ZERO, FaultKind::Kill).lasting(Duration::from_millis(1));
-    for (world, observers, faults) in
+    for (world, learners, faults) in
         [(MEM, "observers=1", &[][..]), (TCP, "observers=1", &[]), (MEM, "observers=0", &[death])]
     {
-        let set = [world, &["protocol=zab", "mode=index", "followers=true", observers]].concat();
+        let set = [world, &["protocol=zab", "mode=index", "followers=true", learners]].concat();
         let (outcome, _) = support::checked::checked(&set, faults);
         let reading = outcome.totals.iter().filter(|replica| replica.reads > 0).count();
         assert!(reading >= 2, "{set:?}: {:?}", outcome.totals);

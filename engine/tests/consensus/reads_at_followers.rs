@@ -1,4 +1,4 @@
-//! Any node answers: reads at followers, observers, and followers that forward commands.
+//! Any node answers: reads at followers, learners, and followers that forward commands.
 
 use crate::support;
 
@@ -95,13 +95,13 @@ fn any_node_answers_over_tcp() {
 
 #[test]
 #[ignore = "long"]
-fn the_simulator_checks_observers_forwarding_and_follower_reads_together() {
+fn the_simulator_checks_learners_forwarding_and_follower_reads_together() {
     let overrides = ScenarioOverrides { reads: Some(ReadsMode::Index), length: Some(20), ..Default::default() };
     for protocol in [ProtocolName::RAFT, ProtocolName::MULTIPAXOS] {
         let abilities = protocols::abilities(protocol).expect("it has a log");
         let drawn = (1..1000).map(|seed| Scenario::draw(seed, &overrides, &abilities));
         let mut reads = 0;
-        for Scenario { seed, .. } in drawn.filter(|each| each.forwards && each.cluster.observers > 0).take(3) {
+        for Scenario { seed, .. } in drawn.filter(|each| each.forwards && each.cluster.learners > 0).take(3) {
             let outcome = protocols::run(protocol, seed, &overrides, None).expect("it has a log");
             assert!(outcome.scenario.follower_reads && outcome.failure.is_none(), "{protocol}, seed {seed}");
             reads += outcome.stats.reads[ReadsMode::Index as usize];

@@ -18,8 +18,8 @@ const PAXOS: &str = "name = 'paxos'
 #[test]
 fn a_learner_costs_one_message_and_an_acceptor_five() {
     for line in Story::of_text(PAXOS, &["observers=[0,2,3]"]).lines {
-        let observers = number(&line, "/axes/observers");
-        assert_near(&line, "/cost/messages_per_slot", 5.0 * (4.0 - observers) + observers, 0.01);
+        let learners = number(&line, "/axes/observers");
+        assert_near(&line, "/cost/messages_per_slot", 5.0 * (4.0 - learners) + learners, 0.01);
     }
 }
 

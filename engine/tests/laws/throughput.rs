@@ -46,8 +46,7 @@ pub(super) fn steady_peak(case: &Case) -> Result<Peak, Stop> {
     let point = run.point();
     // A leader that is the only voter does not wait for replication. In a closed loop, its own clients then take the share of those
     // that wait at a learner, which an open loop does not allow.
-    if case.has("cluster.entry") && point.cluster.observers > 0 && point.cluster.replicas == point.cluster.observers + 1
-    {
+    if case.has("cluster.entry") && point.cluster.learners > 0 && point.cluster.replicas == point.cluster.learners + 1 {
         return steady_peak(&case.with("cluster.learners", "0"));
     }
     Ok(peak_of(case, &run))
@@ -216,7 +215,7 @@ fn arithmetic_bound(run: &Run) -> f64 {
     // The share of all commands that one replica stores.
     let stored = (1.0 - point.load.reads) * copies / replicas;
     let is_star = point.cluster.groups == 1 && axes["relays"] == "off";
-    let sent = if is_star { ((replicas - point.cluster.observers as f64) / 2.0).floor() } else { 1.0 };
+    let sent = if is_star { ((replicas - point.cluster.learners as f64) / 2.0).floor() } else { 1.0 };
     let bytes = stored * point.payloads().mean() as f64;
     let nic = axes["card"].as_str().and_then(size_bytes).map(|nic| nic as f64 / (bytes * sent));
     let disk = point.disk_of(0).bandwidth.map(|disk| disk as f64 / bytes);

@@ -41,7 +41,7 @@ fn worlds(mutant: Mutant) -> ScenarioOverrides {
     };
     let cluster = SimCluster {
         replicas,
-        observers: 0,
+        learners: 0,
         window,
         commands: 1,
         payload: 8,

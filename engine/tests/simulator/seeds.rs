@@ -159,7 +159,7 @@ fn members_come_and_go() {
 fn overridden_settings_are_not_drawn_at_random() {
     let cluster = SimCluster {
         replicas: 5,
-        observers: 0,
+        learners: 0,
         window: 16,
         commands: 3,
         payload: 100,

@@ -17,7 +17,7 @@ use crate::mutant::{Mutant, Switch};
 use crate::prng::Prng;
 use crate::reads;
 use crate::settings::{SettingError, Settings};
-use crate::twins::LIAR;
+use crate::twins::BYZANTINE_REPLICA;
 use crate::wire::{Frame, Malformed, Nanos, NodeId, Payload, PeerSet, Slot, reject, within_reach};
 
 mod byzantine;
@@ -241,7 +241,7 @@ impl Protocol for Nakamoto {
             Ok("double-spend") => Some(Strategy::DoubleSpend { confirmations: self.confirmations }),
             _ => None,
         };
-        self.byzantine = strategy.filter(|_| self.site.id == LIAR).map(ByzantineMiner::new);
+        self.byzantine = strategy.filter(|_| self.site.id == BYZANTINE_REPLICA).map(ByzantineMiner::new);
         Ok(())
     }
 

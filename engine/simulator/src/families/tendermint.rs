@@ -9,7 +9,7 @@ use quorumbench_protocols::tendermint::VoteKind::{Precommit, Prevote};
 use quorumbench_protocols::tendermint::{
     BlockId, SignedVote, Tendermint, VoteKind, announced_height, certificate, own_votes,
 };
-use quorumbench_protocols::twins::{IS_HONEST, LIAR, REDRAW, Twins};
+use quorumbench_protocols::twins::{BYZANTINE_REPLICA, IS_HONEST, REDRAW, Twins};
 use quorumbench_protocols::{Head, NodeId, Payload, PeerSet, Prng, Record, Setting, Settings, Transmit};
 
 use crate::runner::run_refereed;
@@ -67,7 +67,7 @@ fn run(
         .with("weight", Setting::Count(weight as u64))
         .with(IS_HONEST, Setting::Switch(!lies))
         .with(REDRAW, Setting::Duration(Duration::from_nanos(cluster.election_timeout_ns * prng.below(4))));
-    let byzantine = lies.then_some(LIAR).into_iter().collect();
+    let byzantine = lies.then_some(BYZANTINE_REPLICA).into_iter().collect();
     let votes = Votes { replicas, weight, byzantine, heights: BTreeMap::new(), reached: 1 };
     let overrides = ScenarioOverrides { cluster: Some(cluster), ..overrides.clone() };
     run_refereed::<Validator>(seed, &overrides, Some(&settings), Some(Box::new(votes)), print)

@@ -43,7 +43,7 @@ impl Roster {
             all,
             down: PeerSet::EMPTY,
             voters: PeerSet::first(point.voters()),
-            spares: all.minus(PeerSet::first(point.voters() + point.cluster.observers)),
+            spares: all.minus(PeerSet::first(point.voters() + point.cluster.learners)),
             removed: PeerSet::EMPTY,
             prng: Prng::new(seed),
         }

@@ -8,7 +8,7 @@ use quorumbench_node::replica::node::{
     self, BlockingSyncs, ByteWindow, LeaderBatching, MemoryLog, Node, Shedding, SnapshotPolicy, StorageMode, TurnBudget,
 };
 use quorumbench_protocols::mutant::Switch;
-use quorumbench_protocols::twins::{LIAR, Twins};
+use quorumbench_protocols::twins::{BYZANTINE_REPLICA, Twins};
 use quorumbench_protocols::{Config, Malformed, NodeId, PeerSet, Prng, Protocol, Record};
 use serde::{Deserialize, Serialize};
 
@@ -146,12 +146,12 @@ pub(crate) fn keep_records(point: &Point, replica: &mut dyn Replica) {
 }
 
 fn has_twin(point: &Point, id: NodeId) -> bool {
-    id == LIAR && point.byzantine() == ByzantineName::Twins
+    id == BYZANTINE_REPLICA && point.byzantine() == ByzantineName::Twins
 }
 
 /// Makes the replica that lies. It has one group, and no transactions.
 fn twins<P: Protocol + Send + 'static>(point: &Point, storage: StorageMode, twins: Twins<P>) -> Box<dyn Replica> {
-    Box::new(node(point, LIAR, 0, storage, twins))
+    Box::new(node(point, BYZANTINE_REPLICA, 0, storage, twins))
 }
 
 /// Makes a replica of the nodes of its consensus groups.

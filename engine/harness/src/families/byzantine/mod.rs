@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use quorumbench_protocols::twins::LIAR as FIRST;
+use quorumbench_protocols::twins::BYZANTINE_REPLICA as FIRST;
 use schemars::{JsonSchema, SchemaGenerator};
 use serde::Serialize;
 use serde_json::{Value as Json, json};

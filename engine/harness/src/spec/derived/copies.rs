@@ -4,7 +4,7 @@ use quorumbench_protocols::{NodeId, PeerSet};
 
 use crate::spec::checks::conflict::{Conflict, excluded};
 use crate::spec::keys::key::Key;
-use crate::spec::keys::{COPIES, ENTRY, FOLLOWERS, GROUPS, LEADER, OBSERVERS, PHASE1, PHASE2, PROTOCOL, REPLICAS};
+use crate::spec::keys::{COPIES, ENTRY, FOLLOWERS, GROUPS, LEADER, LEARNERS, PHASE1, PHASE2, PROTOCOL, REPLICAS};
 use crate::spec::settings::point::Point;
 
 impl Point {
@@ -53,7 +53,7 @@ impl Point {
 }
 
 /// Keys that need the same voters in all groups.
-pub(in crate::spec) static KEYS_OF_ALL_GROUPS: [&Key; 6] = [&OBSERVERS, &LEADER, &PHASE1, &PHASE2, &ENTRY, &FOLLOWERS];
+pub(in crate::spec) static KEYS_OF_ALL_GROUPS: [&Key; 6] = [&LEARNERS, &LEADER, &PHASE1, &PHASE2, &ENTRY, &FOLLOWERS];
 
 /// Finds a setting that excludes the number of copies.
 pub(in crate::spec) fn conflict(point: &Point) -> Option<Conflict> {

@@ -17,7 +17,7 @@ use crate::spec::settings::point::{FirstLeader, Point};
 impl Point {
     /// Number of voters, which are the first replicas.
     pub fn voters(&self) -> usize {
-        self.replica_nodes().saturating_sub(self.cluster.observers + self.cluster.spares)
+        self.replica_nodes().saturating_sub(self.cluster.learners + self.cluster.spares)
     }
 
     /// Quorum sizes among the voters of a group.
@@ -66,7 +66,7 @@ impl Point {
     /// Returns the replica that a client sends its batches to, unless it finds the leader. Clients that the config has not
     /// placed count down from the last member, because the first one leads by default.
     pub(crate) fn entry_of(&self, client: usize) -> Option<usize> {
-        let members = self.voters() + self.cluster.observers;
+        let members = self.voters() + self.cluster.learners;
         let nearest = || self.nearest_to(client, members).filter(|_| self.has_placed_clients());
         (self.cluster.entry != EntryName::Leader).then(|| nearest().unwrap_or(members - 1 - client % members))
     }
@@ -89,9 +89,9 @@ impl Point {
         }
     }
 
-    /// Returns the number of replicas that are no observers, and at least 1 in a config that is yet to be refused.
+    /// Returns the number of replicas that are no learners, and at least 1 in a config that is yet to be refused.
     pub(in crate::spec) fn most_proposers(&self) -> usize {
-        self.cluster.replicas.saturating_sub(self.cluster.observers).max(1)
+        self.cluster.replicas.saturating_sub(self.cluster.learners).max(1)
     }
 
     /// Returns the mode that clients ask for if they send reads in batches of their own.

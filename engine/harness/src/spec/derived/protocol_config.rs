@@ -10,7 +10,7 @@ impl Point {
         let cluster = &self.cluster;
         let voters = self.voters();
         Config {
-            observers: (voters..voters + cluster.observers).map(|id| NodeId(id as u32)).collect(),
+            observers: (voters..voters + cluster.learners).map(|id| NodeId(id as u32)).collect(),
             voters: self.voters_of(group),
             group,
             follower_reads: self.reads.followers,

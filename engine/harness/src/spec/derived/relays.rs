@@ -103,8 +103,8 @@ impl Point {
     }
 
     fn followers(&self, group: u16, leader: usize) -> PeerSet {
-        let observers = PeerSet::first(self.voters() + self.cluster.observers).minus(PeerSet::first(self.voters()));
-        (self.voters_of(group) | observers).without(NodeId(leader as u32))
+        let learners = PeerSet::first(self.voters() + self.cluster.learners).minus(PeerSet::first(self.voters()));
+        (self.voters_of(group) | learners).without(NodeId(leader as u32))
     }
 }
 

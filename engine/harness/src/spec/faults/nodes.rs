@@ -58,8 +58,8 @@ impl Setting<'_> {
     /// Returns the number of voters in a target of several replicas.
     pub(super) fn targeted_voters(&self) -> Option<u32> {
         let Target::Several(nodes) = self.nodes(&TARGET) else { return None };
-        let observers = self.point.voters()..self.point.replica_nodes();
-        Some(nodes.replicas(self.point).iter().filter(|id| !observers.contains(&(id.0 as usize))).count() as u32)
+        let learners = self.point.voters()..self.point.replica_nodes();
+        Some(nodes.replicas(self.point).iter().filter(|id| !learners.contains(&(id.0 as usize))).count() as u32)
     }
 
     fn region_names(&self) -> &[String] {

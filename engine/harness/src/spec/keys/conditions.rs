@@ -29,8 +29,8 @@ pub(crate) const WITH_LEADER: Condition =
     when(&PROTOCOL, Names(|name| ProtocolName::named(name).is_some_and(ProtocolName::has_leader)));
 pub(crate) const WITH_ELECTIONS: Condition =
     when(&PROTOCOL, Names(|name| ProtocolName::named(name).is_some_and(ProtocolName::elects)));
-pub(crate) const WITH_OBSERVERS: Condition =
-    when(&PROTOCOL, Names(|name| ProtocolName::named(name).is_some_and(ProtocolName::has_observers)));
+pub(crate) const WITH_LEARNERS: Condition =
+    when(&PROTOCOL, Names(|name| ProtocolName::named(name).is_some_and(ProtocolName::has_learners)));
 pub(crate) const WITH_COMMIT_NOTICE: Condition = when(
     &PROTOCOL,
     Names(|name| {

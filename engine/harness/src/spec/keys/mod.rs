@@ -25,7 +25,7 @@ use crate::spec::keys::condition::Allows::{Auto, Name, Names};
 use crate::spec::keys::conditions::{
     WITH_BYZANTINE, WITH_CLIENT_LINKS, WITH_CLOSED_LOOP, WITH_COMMIT_NOTICE, WITH_DISCONNECTS, WITH_DISK,
     WITH_ELECTIONS, WITH_ENCRYPTION, WITH_GROUPS, WITH_HOSTS, WITH_JITTER, WITH_KV, WITH_LEADER, WITH_LEADER_DISK,
-    WITH_LEADER_READS, WITH_LOG, WITH_LOSS, WITH_NODE_LINKS, WITH_NODE_SOCKETS, WITH_OBSERVERS, WITH_OPEN_LOOP,
+    WITH_LEADER_READS, WITH_LEARNERS, WITH_LOG, WITH_LOSS, WITH_NODE_LINKS, WITH_NODE_SOCKETS, WITH_OPEN_LOOP,
     WITH_OWN_LEADER, WITH_PACKETS, WITH_PROPOSERS, WITH_QUIC, WITH_QUORUMS, WITH_REAL_LINKS, WITH_REAL_TIME,
     WITH_REGIONS, WITH_RELAYS, WITH_REORDER, WITH_SEND_BUFFER, WITH_SHEDDING, WITH_SOCKETS, WITH_STREAMS, WITH_SYNCS,
     WITH_TCP, WITH_TRIALS, WITH_URING, WITH_VIRTUAL_LINKS, WITH_VIRTUAL_TIME,
@@ -139,8 +139,8 @@ table! {
         /// nodes that gossip
         NODES = axis("nodes", count(2, 100_000_000), "1000").given().only(WITH_TRIALS).without_commands() => cluster.nodes;
         /// the last replicas, which receive everything and never vote; ZooKeeper calls them observers
-        OBSERVERS = Key { usual_name: Some("learners"), ..axis("observers", count(0, 62), "0") }
-            .given().only(WITH_OBSERVERS) => cluster.observers;
+        LEARNERS = Key { usual_name: Some("learners"), ..axis("observers", count(0, 62), "0") }
+            .given().only(WITH_LEARNERS) => cluster.learners;
         /// the first leader, by its id or region; auto for replica 0, and in turn for several groups
         LEADER = axis("leader", Kind::Leader, "auto").only(WITH_LEADER) => cluster.leader;
         /// the route of a client's commands to the leader

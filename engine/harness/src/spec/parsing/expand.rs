@@ -16,7 +16,7 @@ use crate::spec::keys::rules::listed;
 use crate::spec::keys::value::Value;
 use crate::spec::keys::{
     self, ARRIVAL, BASE_PORT, BIND, BLOCKING, BYTES, CLIENT_DELAY, CLIENTS, DELAY, DISK_BANDWIDTH, DURABILITY,
-    ELECTION_TIMEOUT, EMULATION, GROUPS, HEARTBEAT, HOSTS, KEYS, LOSS, MODE, NIC, OBSERVERS, ON_DISCONNECT, PAYLOAD,
+    ELECTION_TIMEOUT, EMULATION, GROUPS, HEARTBEAT, HOSTS, KEYS, LEARNERS, LOSS, MODE, NIC, ON_DISCONNECT, PAYLOAD,
     PHASE1, PHASE2, PLACEMENT, PROPOSERS, PROTOCOL, REORDER, REPLICAS, SYNC, TRANSPORT, TURN, point_keys,
 };
 use crate::spec::settings::names::{
@@ -245,10 +245,10 @@ fn protocol_accepts(point: &Point) -> Option<Conflict> {
 }
 
 fn somebody_votes(point: &Point) -> Option<Conflict> {
-    let (observers, replicas) = (point.cluster.observers, point.cluster.replicas);
-    (observers >= replicas).then(|| Conflict {
-        keys: [&OBSERVERS, &REPLICAS],
-        message: format!("{OBSERVERS} {observers} of {REPLICAS} {replicas} leave no voter"),
+    let (learners, replicas) = (point.cluster.learners, point.cluster.replicas);
+    (learners >= replicas).then(|| Conflict {
+        keys: [&LEARNERS, &REPLICAS],
+        message: format!("{LEARNERS} {learners} of {REPLICAS} {replicas} leave no voter"),
         help: format!("it can be at most {}", replicas - 1),
     })
 }
@@ -314,7 +314,7 @@ fn round_is_free(point: &Point) -> bool {
 fn quorums_meet(point: &Point) -> Option<Conflict> {
     let (quorum, replicas) = (point.quorum, point.voters());
     let among =
-        if point.cluster.observers > 0 { format!("{replicas} voters") } else { format!("{REPLICAS} {replicas}") };
+        if point.cluster.learners > 0 { format!("{replicas} voters") } else { format!("{REPLICAS} {replicas}") };
     let text = |phase: Option<usize>| phase.map_or_else(|| "majority".into(), |phase| phase.to_string());
     quorum.of(replicas).is_none().then(|| Conflict {
         keys: [&PHASE1, &PHASE2],
@@ -339,7 +339,7 @@ fn proposers_exist(point: &Point) -> Option<Conflict> {
     let voters = point.most_proposers();
     let (key, most) = match () {
         () if proposers > replicas => (&REPLICAS, format!("{REPLICAS} {replicas}")),
-        () if proposers > voters => (&OBSERVERS, format!("the {voters} voters that {OBSERVERS} leaves")),
+        () if proposers > voters => (&LEARNERS, format!("the {voters} voters that {LEARNERS} leaves")),
         () if proposers > clients => (&CLIENTS, format!("{CLIENTS} {clients}")),
         () => return None,
     };

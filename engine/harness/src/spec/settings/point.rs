@@ -222,7 +222,7 @@ pub(in crate::spec) const MAX_HOSTS: usize = 63;
 pub struct Cluster {
     /// Protocol that orders the batches.
     pub protocol: ProtocolName,
-    /// Number of replicas, observers and spares included.
+    /// Number of replicas, learners and spares included.
     pub replicas: usize,
     /// Nodes of each replica, one for each of its cores. It is 1 while a config is validated.
     pub cores: usize,
@@ -231,8 +231,8 @@ pub struct Cluster {
     /// Threads or processes that share these nodes; 0 until [`Point::on_cores`] has counted them for a machine.
     pub workers: usize,
     /// Replicas after the voters that receive everything and never vote.
-    pub observers: usize,
-    /// Replicas after the observers that are no members until a fault adds them.
+    pub learners: usize,
+    /// Replicas after the learners that are no members until a fault adds them.
     pub spares: usize,
     /// Consensus groups over the same nodes, numbered from 0.
     pub groups: u16,
@@ -359,7 +359,7 @@ pub struct Load {
 pub struct Reads {
     /// Through the log, or one of the ways beside it.
     pub mode: ReadsMode,
-    /// Followers and observers of Raft and Multi-Paxos answer linearizable reads too.
+    /// Followers and learners of Raft and Multi-Paxos answer linearizable reads too.
     pub followers: bool,
 }
 

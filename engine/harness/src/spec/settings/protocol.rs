@@ -215,7 +215,7 @@ impl ProtocolName {
     }
 
     /// Returns whether some replicas may receive everything and never vote.
-    pub const fn has_observers(self) -> bool {
+    pub const fn has_learners(self) -> bool {
         self.has(Feature::Observers)
     }
 

@@ -6,7 +6,7 @@ mod tests;
 
 use quorumbench_protocols::PeerSet;
 use quorumbench_protocols::tendermint::{Tendermint, TendermintCounts};
-use quorumbench_protocols::twins::LIAR;
+use quorumbench_protocols::twins::BYZANTINE_REPLICA;
 use schemars::{JsonSchema, SchemaGenerator};
 use serde::Serialize;
 use serde_json::json;
@@ -96,7 +96,7 @@ struct HeightsTheory {
 /// Returns whether the signers have more than two thirds of the weight. Replica 0 has `weight`, and each other 1.
 pub fn is_quorum(replicas: usize, weight: usize, signers: PeerSet) -> bool {
     let more = weight - 1;
-    3 * (signers.len() + if signers.contains(LIAR) { more } else { 0 }) > 2 * (replicas + more)
+    3 * (signers.len() + if signers.contains(BYZANTINE_REPLICA) { more } else { 0 }) > 2 * (replicas + more)
 }
 
 fn is_its(point: &Point) -> bool {
