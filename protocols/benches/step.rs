@@ -11,7 +11,7 @@ mod played;
 
 use criterion::{BenchmarkGroup, Criterion, Throughput, criterion_group, criterion_main, measurement::WallTime};
 use played::{Benched, all, batch, cluster, follow, lead};
-use quorumbench_protocols::floors::Star;
+use quorumbench_protocols::baselines::Star;
 use quorumbench_protocols::multipaxos::MultiPaxos;
 use quorumbench_protocols::raft::Raft;
 use quorumbench_protocols::zab::Zab;

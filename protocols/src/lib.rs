@@ -15,7 +15,7 @@
 //! The contract is in [`io`], and frames are in [`wire`]. Protocols share [`log`], [`quorum`], [`window`] and [`prng`],
 //! and inside the crate `journal` (durability of records), `timer` (elections), `snapshots` (trimming of log and
 //! journal), `transfer` (sending snapshots), `handover` (transfer of leadership) and `reads` (reads outside the log). The
-//! protocols are [`raft`], [`multipaxos`], [`zab`] and [`paxos`]. The [`floors`] are not protocols but lower bounds, with
+//! protocols are [`raft`], [`multipaxos`], [`zab`] and [`paxos`]. The [`baselines`] are not protocols but lower bounds, with
 //! which a protocol's numbers are compared. [`gossip`] orders nothing: an update spreads from node to node. Data types
 //! that need no agreement are in [`crdt`], and the protocols that synchronize their replicas in [`reconcile`]. [`swim`]
 //! detects failures.
@@ -32,7 +32,7 @@
 //!
 //! ```
 //! use bytes::Bytes;
-//! use quorumbench_protocols::floors::Star;
+//! use quorumbench_protocols::baselines::Star;
 //! use quorumbench_protocols::{Config, Frame, Input, Nanos, NodeId, Outbox, Protocol};
 //!
 //! # fn main() -> Result<(), quorumbench_protocols::Malformed> {
@@ -66,6 +66,7 @@
 //! # }
 //! ```
 
+pub mod baselines;
 mod burst;
 mod chains;
 pub mod chunked;
@@ -73,7 +74,6 @@ pub mod commit;
 pub mod crdt;
 pub mod deltas;
 mod feature;
-pub mod floors;
 mod follower_reads;
 pub mod gossip;
 mod handover;

@@ -3,7 +3,7 @@
 use std::collections::{BTreeSet, VecDeque};
 
 use bytes::Bytes;
-use quorumbench_protocols::floors::Star;
+use quorumbench_protocols::baselines::Star;
 use quorumbench_protocols::multipaxos::MultiPaxos;
 use quorumbench_protocols::raft::Raft;
 use quorumbench_protocols::zab::Zab;

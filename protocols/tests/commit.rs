@@ -126,7 +126,7 @@ fn xa_needs_no_decision_for_readers_or_a_single_branch() {
 }
 
 #[test]
-fn an_overdraft_aborts_everywhere_except_with_the_floor() {
+fn an_overdraft_aborts_everywhere_except_with_the_baseline() {
     for &scheme in Scheme::ALL {
         let mut cluster = Cluster::default();
         let changes = if scheme.has_messages() { [-2_000_000, 2_000_000] } else { [2_000_000, -2_000_000] };

@@ -1,6 +1,6 @@
 //! Checks that the preferred first leader is elected in a cluster without faults.
 
-use quorumbench_protocols::floors::{Echo, Star};
+use quorumbench_protocols::baselines::{Echo, Star};
 use quorumbench_protocols::multipaxos::MultiPaxos;
 use quorumbench_protocols::raft::Raft;
 use quorumbench_protocols::zab::Zab;

@@ -2,7 +2,7 @@
 
 use crate::support;
 
-use quorumbench_protocols::floors::{Echo, Star};
+use quorumbench_protocols::baselines::{Echo, Star};
 use quorumbench_protocols::multipaxos::MultiPaxos;
 use quorumbench_protocols::paxos::Paxos;
 use quorumbench_protocols::raft::Raft;
@@ -30,10 +30,10 @@ fn zab() {
 
 #[test]
 fn star() {
-    support::script::run_all::<Star>("floors/star");
+    support::script::run_all::<Star>("baselines/star");
 }
 
 #[test]
 fn echo() {
-    support::script::run_all::<Echo>("floors/echo");
+    support::script::run_all::<Echo>("baselines/echo");
 }

@@ -218,13 +218,13 @@ impl Point {
         self.world() != World::Real
     }
 
-    pub(super) fn is_floor(&self) -> bool {
-        ProtocolName::named(self.axis("protocol")).is_some_and(ProtocolName::is_floor)
+    pub(super) fn is_baseline(&self) -> bool {
+        ProtocolName::named(self.axis("protocol")).is_some_and(ProtocolName::is_baseline)
     }
 
-    /// Returns the axis whose value makes this point a floor, which does less than the candidates.
-    pub(super) fn floor_axis(&self) -> Option<&'static str> {
-        self.is_floor().then_some("protocol").or((self.axis("scheme") == "none").then_some("scheme"))
+    /// Returns the axis whose value makes this point a baseline, which does less than the candidates.
+    pub(super) fn baseline_axis(&self) -> Option<&'static str> {
+        self.is_baseline().then_some("protocol").or((self.axis("scheme") == "none").then_some("scheme"))
     }
 
     /// Returns the stored warnings of all repetitions.
@@ -250,10 +250,11 @@ impl Point {
     }
 }
 
-/// Returns the items whose points compete: all but the floors, which count only where there is nothing else.
+/// Returns the items whose points compete: all but the baselines, which count only where there is nothing else.
 pub(super) fn contenders<T>(items: impl IntoIterator<Item = T>, point: impl Fn(&T) -> &Point) -> Vec<T> {
-    let (floors, others): (Vec<T>, Vec<T>) = items.into_iter().partition(|item| point(item).floor_axis().is_some());
-    if others.is_empty() { floors } else { others }
+    let (baselines, others): (Vec<T>, Vec<T>) =
+        items.into_iter().partition(|item| point(item).baseline_axis().is_some());
+    if others.is_empty() { baselines } else { others }
 }
 
 fn mark_searched(points: &mut [Point], run: &StoredRun) {

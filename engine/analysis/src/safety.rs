@@ -67,5 +67,5 @@ fn judge(run: &StoredRun, tolerated: &[&str]) -> Verdict {
 }
 
 fn is_baseline(line: &Json) -> bool {
-    line["axes"]["protocol"].as_str().and_then(ProtocolName::named).is_some_and(ProtocolName::is_floor)
+    line["axes"]["protocol"].as_str().and_then(ProtocolName::named).is_some_and(ProtocolName::is_baseline)
 }

@@ -172,13 +172,16 @@ pub fn list() -> String {
     let mut section = |title: &str, entries: &[(&str, &str)]| text += &two_columns(title, entries);
     let systems: Vec<_> = BundledSystem::ALL.iter().map(|system| (system.name, system.summary())).collect();
     section("Bundled systems (--system), whose servers you install", &systems);
-    let is_floor = |protocol: &&ProtocolName| protocol.is_floor();
+    let is_baseline = |protocol: &&ProtocolName| protocol.is_baseline();
     let of =
         |protocols: Vec<&ProtocolName>| protocols.iter().map(|each| (each.name(), each.purpose())).collect::<Vec<_>>();
-    section("Protocols (cluster.protocol)", &of(ProtocolName::all().iter().filter(|each| !is_floor(each)).collect()));
+    section(
+        "Protocols (cluster.protocol)",
+        &of(ProtocolName::all().iter().filter(|each| !is_baseline(each)).collect()),
+    );
     section(
         "Baselines to compare protocols with (cluster.protocol)",
-        &of(ProtocolName::all().iter().filter(is_floor).collect()),
+        &of(ProtocolName::all().iter().filter(is_baseline).collect()),
     );
     let transports: Vec<_> = TRANSPORTS.iter().map(|each| (each.name, each.purpose)).collect();
     section("Transports (cluster.transport)", &transports);

@@ -118,7 +118,7 @@ fn protocol_named(name: &str) -> Result<ProtocolName, String> {
     match protocol.info().missing() {
         Some(why) => Err(why),
         None if checker(protocol).is_some() => Ok(protocol),
-        None if protocol.is_floor() => {
+        None if protocol.is_baseline() => {
             Err(format!("{protocol} is a baseline, which tolerates no faults: there is nothing to check"))
         }
         None if protocol.is_chain() || protocol.is_coordinated() || !protocol.info().reports_log => Err(format!(

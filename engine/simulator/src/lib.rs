@@ -27,7 +27,7 @@
 //! use quorumbench_simulator::{ScenarioOverrides, protocols};
 //! use quorumbench_harness::spec::ProtocolName;
 //!
-//! let outcome = protocols::run(ProtocolName::RAFT, 1, &ScenarioOverrides::default(), None).expect("raft is no floor");
+//! let outcome = protocols::run(ProtocolName::RAFT, 1, &ScenarioOverrides::default(), None).expect("raft is no baseline");
 //! assert_eq!(outcome.failure, None);
 //! assert_eq!(Some(outcome), protocols::run(ProtocolName::RAFT, 1, &ScenarioOverrides::default(), None));
 //! ```

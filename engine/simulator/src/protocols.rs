@@ -9,7 +9,7 @@ use super::coverage::Coverage;
 use super::runner::{Print, SeedOutcome};
 use super::swarm::ScenarioOverrides;
 
-/// Runs one seed of the protocol of this name, with the defaults of its own keys. Returns `None` for a floor, which survives
+/// Runs one seed of the protocol of this name, with the defaults of its own keys. Returns `None` for a baseline, which survives
 /// no faults, for a protocol that orders nothing, and for a library that is not in this build.
 pub fn run(
     protocol: ProtocolName,

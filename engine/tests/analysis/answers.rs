@@ -184,7 +184,7 @@ fn a_slow_transaction_of_a_living_client_is_not_in_doubt() {
 }
 
 #[test]
-fn a_floor_that_was_slower_is_no_reference() {
+fn a_baseline_that_was_slower_is_no_reference() {
     let ran =
         SimulatedRun::of_cluster("question.by = ['protocol']", &["protocol=echo,raft", "rate=100", "duration=200ms"]);
     ran.never_says("a baseline, which");

@@ -88,7 +88,7 @@ fn leadership_that_is_handed_over_breaks_nothing() {
 
 #[test]
 #[ignore = "long"]
-fn floors_hold_while_nothing_happens_to_them() {
+fn baselines_hold_while_nothing_happens_to_them() {
     for protocol in ["protocol=echo", "protocol=star"] {
         checked(&[protocol], &[]);
     }

@@ -12,7 +12,7 @@ use quorumbench_node::load::request::Request;
 use quorumbench_node::load::{Arrivals, CommandStream, Mix, Schedule};
 use quorumbench_node::measure::{Recording, Window};
 use quorumbench_node::replica::trace::digest;
-use quorumbench_protocols::floors::Echo;
+use quorumbench_protocols::baselines::Echo;
 use quorumbench_protocols::raft::Raft;
 use quorumbench_protocols::{Frame, Head, Nanos, NodeId, Payload, Protocol, ReadMode, Recipients, Slot};
 use support::network::{MS, Network, SECOND, options};

@@ -53,7 +53,7 @@ fn every_protocol(transport: &str) {
     for point in &points {
         point_is_whole(point);
         assert!(planned.contains(&point.axes), "the full coordinates, and no others: {:?}", point.axes);
-        ratios_are_those_to_the_floors(point, &points);
+        ratios_are_those_to_the_baselines(point, &points);
     }
     intervals_add_up(&ran.finished.dir, &points);
     log_is_readable(&ran.finished.dir, &points);
@@ -123,13 +123,13 @@ fn point_is_whole(point: &PointRecord) {
     assert!(cost.bytes_per_slot.is_some_and(|bytes| (bytes > 64.0) == talks), "{cost:?}");
 }
 
-/// Checks that a point has its true ratios to each floor below it, or else a warning that the floor was slower.
-fn ratios_are_those_to_the_floors(point: &PointRecord, points: &[PointRecord]) {
+/// Checks that a point has its true ratios to each baseline below it, or else a warning that the baseline was slower.
+fn ratios_are_those_to_the_baselines(point: &PointRecord, points: &[PointRecord]) {
     let protocol = point.axis("protocol");
-    assert_eq!(point.floor.is_none(), protocol == "echo");
-    let Some(floor) = point.floor else { return };
-    let echo = [floor.echo_throughput_ratio, floor.echo_p50_ratio, floor.echo_p99_ratio];
-    let star = [floor.star_throughput_ratio, floor.star_p50_ratio, floor.star_p99_ratio];
+    assert_eq!(point.baseline.is_none(), protocol == "echo");
+    let Some(baseline) = point.baseline else { return };
+    let echo = [baseline.echo_throughput_ratio, baseline.echo_p50_ratio, baseline.echo_p99_ratio];
+    let star = [baseline.star_throughput_ratio, baseline.star_p50_ratio, baseline.star_p99_ratio];
     let figures = |of: &PointRecord| [of.completed_per_s, of.response_ns.p50 as f64, of.response_ns.p99 as f64];
     for (name, ratios) in [("echo", echo), ("star", star)] {
         let is_it =
@@ -145,12 +145,12 @@ fn ratios_are_those_to_the_floors(point: &PointRecord, points: &[PointRecord]) {
 }
 
 #[test]
-fn in_virtual_time_no_floor_is_slower_than_the_protocols_above_it() {
+fn in_virtual_time_no_baseline_is_slower_than_the_protocols_above_it() {
     let points = run_spec(&everything("sim")).points();
     assert_eq!(points.len(), 6);
     for point in &points {
         assert!(!point.is_warned("slow_floor"), "{:?}", point.warnings);
-        ratios_are_those_to_the_floors(point, &points);
+        ratios_are_those_to_the_baselines(point, &points);
     }
 }
 
@@ -361,7 +361,7 @@ fn each_kind_of_loop_has_its_own_lines() {
     assert!(!support::tables(&ran.finished).contains("(closed loop)"), "not all of them");
 }
 
-/// Links have room for everything that a config allows in flight. A link that drops frames would stop a floor for good, and
+/// Links have room for everything that a config allows in flight. A link that drops frames would stop a baseline for good, and
 /// delay other protocols until a resend.
 #[test]
 #[ignore = "long"]

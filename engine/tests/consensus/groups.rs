@@ -270,7 +270,7 @@ fn an_open_loop_is_of_all_groups_together() {
     }
 }
 
-/// The result contains the number of groups that each replica led, and floors have the same number of groups.
+/// The result contains the number of groups that each replica led, and baselines have the same number of groups.
 #[test]
 #[ignore = "long"]
 fn results_say_how_leaders_were_spread() {
@@ -290,7 +290,7 @@ fn results_say_how_leaders_were_spread() {
         let groups: u32 = point.axis("groups").parse().expect("a number");
         assert_eq!((leaders.start.iter().sum::<u32>(), leaders.start.len()), (groups, 3));
         assert!(groups == 1 || leaders.end == [2, 1, 1], "{leaders:?}");
-        let over_star = point.floor.and_then(|floor| floor.star_throughput_ratio);
+        let over_star = point.baseline.and_then(|baseline| baseline.star_throughput_ratio);
         assert_eq!(over_star.is_some(), point.axis("protocol") == "raft", "{}", point.axis("protocol"));
     }
 }

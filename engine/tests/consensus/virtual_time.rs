@@ -308,15 +308,16 @@ fn proposers_that_compete_need_more_rounds() {
 }
 
 #[test]
-fn a_point_stands_over_the_floors_that_have_its_leader() {
+fn a_point_stands_over_the_baselines_that_have_its_leader() {
     let set =
         ["protocol=[echo,star,raft]", "leader=[0,1,2]", "round_trips=a-b 10ms, a-c 30ms, b-c 20ms", "client_delay=1ms"];
     let out = tempfile::tempdir().expect("a folder");
     let finished = support::run_into(&support::spec_with(ONE_AT_A_TIME, &[], &set), out.path());
     let points: Vec<PointRecord> = support::lines(&finished);
     let of_raft = points.iter().filter(|point| point.axes["protocol"] == "raft");
-    let ratios: Vec<_> =
-        of_raft.map(|point| point.floor.and_then(|floor| floor.echo_p50_ratio.and(floor.star_p50_ratio))).collect();
+    let ratios: Vec<_> = of_raft
+        .map(|point| point.baseline.and_then(|baseline| baseline.echo_p50_ratio.and(baseline.star_p50_ratio)))
+        .collect();
     assert!(
         ratios.len() == 3 && ratios.iter().all(|ratio| ratio.is_some_and(|ratio| (ratio - 1.0).abs() < 0.01)),
         "{ratios:?}"

@@ -9,7 +9,7 @@ use serde_json::Value as Json;
 
 use super::{Ran, edit_manifest, edit_points, run_spec, spec};
 
-/// Two protocols and their floor at two rates, with two repetitions, long enough for a chart over time.
+/// Two protocols and their baseline at two rates, with two repetitions, long enough for a chart over time.
 pub fn sweep() -> Ran {
     run_spec(&spec(
         "cluster = { protocol = ['echo', 'raft', 'zab'], transport = 'sim' }

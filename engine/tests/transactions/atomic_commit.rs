@@ -137,7 +137,7 @@ fn refusals_follow_the_formula() {
 
 #[test]
 #[ignore = "long"]
-fn only_the_floor_shows_audits_a_transfer_half_done() {
+fn only_the_baseline_shows_audits_a_transfer_half_done() {
     for ran in run(&format!("{ALL} audits=0.3 accounts=12 jitter=1ms clients=4 outstanding=4 rollback=0.2"), &[]) {
         let (counts, rules) = (ran.result.counts, Transactions::of(&ran.point).rules);
         assert!(counts.audits > 0 && ran.history.is_ok(), "{rules:?}: {counts:?}");

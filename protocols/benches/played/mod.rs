@@ -4,7 +4,7 @@
 use std::hint::black_box;
 
 use bytes::Bytes;
-use quorumbench_protocols::floors::Star;
+use quorumbench_protocols::baselines::Star;
 use quorumbench_protocols::multipaxos::{self, MultiPaxos};
 use quorumbench_protocols::paxos::Ballot;
 use quorumbench_protocols::raft::Raft;

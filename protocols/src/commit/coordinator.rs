@@ -15,7 +15,7 @@ pub struct Plan {
     /// One part for each participant.
     pub parts: Vec<(Participant, Part)>,
     /// The application rolls back. With XA and TCC it does so after all work. Otherwise one local transaction fails: a
-    /// [step](Sequencing::failing_step) of a saga, the debit of a message, or the last branch of three-phase commit. The floor, and
+    /// [step](Sequencing::failing_step) of a saga, the debit of a message, or the last branch of three-phase commit. The baseline, and
     /// schemes that work and prepare in their first round, ignore it.
     pub rolls_back: bool,
 }

@@ -66,7 +66,7 @@ pub struct Rules {
 /// The order of a transaction's calls. All coordinators of a cluster must have the same. A scheme ignores the fields of others.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Sequencing {
-    /// The floor, two-phase commit and TCC call the branches of a transfer in turn, instead of all at once.
+    /// The baseline, two-phase commit and TCC call the branches of a transfer in turn, instead of all at once.
     pub serial: bool,
     /// A saga records its state between two steps, beside its row.
     pub marks: bool,

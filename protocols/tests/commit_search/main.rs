@@ -131,7 +131,7 @@ fn three_phase_commit_aborts_work_that_fails_even_if_its_coordinator_dies() {
 }
 
 #[test]
-fn the_floor_is_not_atomic() {
+fn the_baseline_is_not_atomic() {
     assert!(search(Banks::new(Rules::of(Scheme::None), vec![transfer()]), Faults::NONE).violated.is_some());
 }
 

@@ -17,7 +17,7 @@ mod support;
 mod world;
 mod zab;
 
-use quorumbench_protocols::floors::Star;
+use quorumbench_protocols::baselines::Star;
 #[cfg(feature = "mutants")]
 use quorumbench_protocols::mutant::{Mutant, Switch};
 

@@ -9,7 +9,7 @@ use std::fmt::Debug;
 
 use crate::support::cluster::{Cluster, Event, Scripted};
 use bytes::Bytes;
-use quorumbench_protocols::floors::{Echo, Star};
+use quorumbench_protocols::baselines::{Echo, Star};
 use quorumbench_protocols::raft::message::{Accept, Append, Candidacy, Message, Probe, Received, Reject};
 use quorumbench_protocols::raft::{Raft, Role};
 use quorumbench_protocols::{

@@ -125,7 +125,7 @@ impl<'a> Cells<'a> {
         quantity(&self.layout.compared)
     }
 
-    /// Returns the rows about which the answer says something. Rows of floors count only where there are no others.
+    /// Returns the rows about which the answer says something. Rows of baselines count only where there are no others.
     pub(super) fn stated(&self) -> Vec<&Row<'a>> {
         let rows = self.rows.iter().filter_map(|row| Some((row, row.first_candidate()?.point)));
         if self.is_chance() { Vec::new() } else { contenders(rows, |row| row.1).into_iter().map(|row| row.0).collect() }
@@ -163,12 +163,12 @@ impl<'a> Row<'a> {
         Self { conditions: Coordinates::new(), name: String::new(), fixed: String::new(), is_shown: false, cells }
     }
 
-    /// Returns the first cell that has a value and is no floor.
+    /// Returns the first cell that has a value and is no baseline.
     pub(super) fn first_candidate(&self) -> Option<&Cell<'a>> {
         self.candidates().first().copied()
     }
 
-    /// Returns the cells that have a value and are no floors. Beside two real transports, `mem` is a floor too.
+    /// Returns the cells that have a value and are no baselines. Beside two real transports, `mem` is a baseline too.
     pub(super) fn candidates(&self) -> Vec<&Cell<'a>> {
         let mut candidates = contenders(self.cells.iter().filter(|cell| cell.estimate.is_some()), |cell| cell.point);
         if distinct(candidates.iter().map(|cell| cell.point.axis(TRANSPORT))).len() > 2 {
@@ -352,11 +352,11 @@ impl<'a> Layout<'a> {
         self.axes.iter().copied().filter(|axis| is_chosen(axis) && axis.varies(&candidates)).collect()
     }
 
-    /// Returns the points without those floors whose axis is not shown.
+    /// Returns the points without those baselines whose axis is not shown.
     pub(super) fn points(&self) -> Vec<&'a Point> {
         let is_shown = |name: &str| self.compared.iter().chain(&self.across).any(|axis| axis.name == name);
         let mut kept = self.points.clone();
-        kept.retain(|point| point.floor_axis().is_none_or(is_shown));
+        kept.retain(|point| point.baseline_axis().is_none_or(is_shown));
         if kept.is_empty() { self.points.clone() } else { kept }
     }
 
@@ -407,7 +407,7 @@ impl<'a> Layout<'a> {
     }
 
     fn row(&self, cell_of: &dyn Fn(&'a Point) -> Cell<'a>, points: &[&'a Point], is_shown: bool) -> Row<'a> {
-        let candidates: Vec<&Point> = points.iter().copied().filter(|point| point.floor_axis().is_none()).collect();
+        let candidates: Vec<&Point> = points.iter().copied().filter(|point| point.baseline_axis().is_none()).collect();
         let cell = |&point: &&'a Point| Cell { name: self.name(point), ..cell_of(point) };
         let mut conditions = Coordinates::new();
         let mut text = |axes: &[&Varied]| {
@@ -441,18 +441,18 @@ impl<'a> Layout<'a> {
             let value =
                 point.at.get(&axis.name).filter(|&value| axis.name != LED_BY || value != point.axis("leader"))?;
             let is_clear = index == 0
-                && (!PLAIN_WORDS.contains(&value.as_str()) || point.floor_axis().is_some())
+                && (!PLAIN_WORDS.contains(&value.as_str()) || point.baseline_axis().is_some())
                 && self.axes.iter().all(|other| other.name != *value)
                 && (!axis.is_quantity() || quantity(&self.compared).is_some());
             Some(if is_clear { setting_text(&axis.name, value) } else { coordinate(&axis.name, &[value]) })
         };
         let mut words: Vec<String> = self.compared.iter().enumerate().filter_map(word).collect();
         words.extend(self.compared.first().filter(|_| words.is_empty()).map(|axis| format!("no {}", axis.name)));
-        let is_floor_on = |axis: &&Varied| {
+        let is_baseline_on = |axis: &&Varied| {
             let is_memory = axis.name == TRANSPORT && axis.values.len() > 2 && point.axis(TRANSPORT) == MEMORY;
-            is_memory || Some(axis.name.as_str()) == point.floor_axis()
+            is_memory || Some(axis.name.as_str()) == point.baseline_axis()
         };
-        if self.compared.iter().any(is_floor_on) {
+        if self.compared.iter().any(is_baseline_on) {
             words.push("(baseline)".to_owned());
         }
         words.join(" ")
@@ -470,9 +470,9 @@ fn without<'a>(axes: &[&'a Varied], others: &[&Varied]) -> Vec<&'a Varied> {
 }
 
 /// Returns the axes for a config that names none, as many as make a small table: names before quantities, and the load last.
-/// An axis on which only floors differ counts if there is no other.
+/// An axis on which only baselines differ counts if there is no other.
 fn usual_axes<'a>(axes: &[&'a Varied], points: &[&Point]) -> Vec<&'a Varied> {
-    let candidates: Vec<&Point> = points.iter().copied().filter(|point| point.floor_axis().is_none()).collect();
+    let candidates: Vec<&Point> = points.iter().copied().filter(|point| point.baseline_axis().is_none()).collect();
     let varying = |points: &[&Point]| -> Vec<&Varied> {
         axes.iter().copied().filter(|axis| axis.name != LED_BY && axis.varies(points)).collect()
     };

@@ -16,7 +16,7 @@ use crate::points::{Group, Point};
 /// Returns the worst case of each kind of warning in a group. Overload past the max throughput of one of the `curves` is no problem.
 pub(super) fn of(group: &Group, curves: &[Curve<'_>], limits: Option<&Limits>) -> Vec<Problem> {
     let axes = group.axes_but(&[WORLD]);
-    let has_candidates = group.points.iter().any(|point| point.floor_axis().is_none());
+    let has_candidates = group.points.iter().any(|point| point.baseline_axis().is_none());
     let problem = |kind: &WarningKind| {
         let Telling::First(head) = kind.telling else { return None };
         let expected: BTreeSet<_> = curves.iter().flat_map(|curve| expected_on(kind, curve)).collect();
@@ -31,7 +31,7 @@ pub(super) fn of(group: &Group, curves: &[Curve<'_>], limits: Option<&Limits>) -
         Some(Problem {
             kind: kind.code,
             is_grave: kind.breaks_safety || GRAVE_EVERYWHERE.contains(&kind.code) && cases.len() == group.points.len(),
-            is_of_baselines: has_candidates && cases.iter().all(|(point, _)| point.floor_axis().is_some()),
+            is_of_baselines: has_candidates && cases.iter().all(|(point, _)| point.baseline_axis().is_some()),
             is_limited: limits.into_iter().flat_map(Limits::figures).any(|it| kind.measured_by.contains(&it.name)),
             is_count: kind.measured_by.iter().any(|name| Figure::known(name).is_count()),
             description: format!("{head}{}", worst.text),

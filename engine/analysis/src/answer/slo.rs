@@ -14,7 +14,7 @@ use crate::limits::{Cause, Limit, Limits};
 use crate::places::{Place, Scope, curve_name, stored_axes};
 use crate::points::{Group, LED_BY, Point, RATE, contenders};
 
-/// Judges each limit at all points of its family. Floors count only where there is nothing else. A searched curve is overloaded on
+/// Judges each limit at all points of its family. Baselines count only where there is nothing else. A searched curve is overloaded on
 /// purpose, and needs only one rate that meets all limits.
 pub(super) fn judge(limits: &Limits, groups: &[Group]) -> Slo {
     let mut misses = Vec::new();

@@ -59,7 +59,7 @@ fn of_cells(cells: &Cells<'_>, question: &Question, is_first: bool, is_main: boo
             cell.point.axis(axis) == value || cell.point.lines[0]["axes"][axis] == *value
         };
         let reference = question.reference.iter().find(|reference| reference.at.iter().all(is_here));
-        let has_reference = cell.point.floor_axis().is_none() && is_first;
+        let has_reference = cell.point.baseline_axis().is_none() && is_first;
         Value {
             theory: cell.point.theory(*figure),
             reference: reference.filter(|_| has_reference).map(|reference| reference.value),

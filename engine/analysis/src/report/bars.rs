@@ -29,12 +29,12 @@ pub(super) fn section(
         .map(|(cells, number)| drawn(cells, overloads, format!("answer-{number}"), slo, layout))
         .collect();
     let mut shown = cells.iter().flat_map(Cells::shown).flat_map(|row| &row.cells);
-    let has_floors = shown.any(|cell| cell.point.floor_axis().is_some());
-    let floors = if has_floors { " Grey: the baselines, which do less than the others." } else { "" };
+    let has_baselines = shown.any(|cell| cell.point.baseline_axis().is_some());
+    let baselines = if has_baselines { " Grey: the baselines, which do less than the others." } else { "" };
     let has_slo = cells.iter().any(|cells| slo.limits(cells.figure));
     let worst = if has_slo { " Beside an SLO, they reach to the worst repetition, by which it is judged." } else { "" };
     let text = format!(
-        "Thin lines are the range of up to five repetitions, or else a 95 % interval.{worst}{floors} A hollow bar is doubtful, \
+        "Thin lines are the range of up to five repetitions, or else a 95 % interval.{worst}{baselines} A hollow bar is doubtful, \
          and one with an arrow goes beyond the scale."
     );
     Section { bars, ..Section::new("answer", "Answer", &[&text]) }.unless_empty()
@@ -51,11 +51,11 @@ fn drawn(cells: &Cells<'_>, overloads: &Overloads<'_>, id: String, slo: &SloLine
         let key = &mut legend[keys[cell.name.as_str()]];
         if cell.name.is_empty() {
             key.name = figure.title();
-        } else if cell.point.floor_axis().is_some() {
+        } else if cell.point.baseline_axis().is_some() {
             key.colour = COLOURS;
         }
     }
-    // Floors use up no colour, as in line charts, so a protocol has the same colour in both.
+    // Baselines use up no colour, as in line charts, so a protocol has the same colour in both.
     for (index, key) in legend.iter_mut().filter(|key| key.colour != COLOURS).enumerate() {
         key.colour = index % COLOURS;
     }

@@ -41,7 +41,8 @@ fn ratios(figure: Figure, closed: bool, protocols: &Varied, rows: &[Facet<'_>]) 
         let best = |a: f64, b: f64| if figure.more_is_better { a.max(b) } else { a.min(b) };
         let disturbed = value("echo").is_some()
             && points.iter().flat_map(|point| &point.results).any(|result| {
-                result.is_warned("slow_floor") && result.floor.is_none_or(|floor| floor.echo_throughput_ratio.is_none())
+                result.is_warned("slow_floor")
+                    && result.baseline.is_none_or(|baseline| baseline.echo_throughput_ratio.is_none())
             });
         let base = value("echo").or_else(|| values.iter().flatten().copied().reduce(best)).filter(|_| !disturbed);
         let cells = values.iter().map(|value| Cell::of(value.zip(base).map(|(value, base)| value / base))).collect();

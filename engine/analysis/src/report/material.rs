@@ -141,11 +141,11 @@ impl<'a> Roles<'a> {
     /// Returns the entry of each line by its ranks, so that a line looks the same in all groups.
     fn entries(&self, points: &[&Point]) -> BTreeMap<Vec<usize>, LegendEntry> {
         let lines: BTreeMap<_, _> = points.iter().map(|point| (ranks(point, &self.lines), point)).insert_all();
-        let (floors, candidates): (Vec<_>, Vec<_>) =
-            lines.into_iter().partition(|(_, point)| point.floor_axis().is_some());
+        let (baselines, candidates): (Vec<_>, Vec<_>) =
+            lines.into_iter().partition(|(_, point)| point.baseline_axis().is_some());
         let mut entries = BTreeMap::new();
-        for (index, (ranks, point)) in floors.into_iter().enumerate() {
-            entries.insert(ranks, LegendEntry::floor(&self.name(point), index));
+        for (index, (ranks, point)) in baselines.into_iter().enumerate() {
+            entries.insert(ranks, LegendEntry::baseline(&self.name(point), index));
         }
         for (index, (ranks, point)) in candidates.into_iter().enumerate() {
             entries.insert(ranks, LegendEntry::candidate(self.name(point), index));
@@ -198,18 +198,18 @@ impl<'a> Roles<'a> {
     }
 }
 
-/// Splits points by their values on `axes`, in the order of these. A floor to which an axis does not apply comes last in the
+/// Splits points by their values on `axes`, in the order of these. A baseline to which an axis does not apply comes last in the
 /// parts of all its values.
 fn split<'a>(points: &[&'a Point], axes: &[&Varied]) -> Vec<Vec<&'a Point>> {
     let Some((axis, others)) = axes.split_last() else { return vec![points.to_vec()] };
     let (shared, own): (Vec<&Point>, Vec<&Point>) =
-        points.iter().partition(|point| point.is_floor() && !point.at.contains_key(&axis.name));
+        points.iter().partition(|point| point.is_baseline() && !point.at.contains_key(&axis.name));
     if own.is_empty() {
         return split(&shared, others);
     }
     let parts: BTreeMap<_, _> = grouped(own, |point| axis.rank(point)).into_iter().insert_all();
     let parts = parts.into_values().flat_map(|part| split(&[&part[..], &shared].concat(), others));
-    // Floors that no other point accompanies would repeat for each value.
+    // Baselines that no other point accompanies would repeat for each value.
     grouped(parts, |part| ranks(part[0], axes)).into_iter().map(|(_, mut alike)| alike.swap_remove(0)).collect()
 }
 

@@ -77,7 +77,7 @@ pub(super) fn unused_hardware(groups: &[Group]) -> Vec<&'static str> {
     if measured().all(|point| point.axis("transport") == "mem") {
         prefixes.extend(OF_SOCKETS);
     }
-    if measured().all(|point| point.is_floor() || point.axis("durability") == "none") {
+    if measured().all(|point| point.is_baseline() || point.axis("durability") == "none") {
         prefixes.extend(OF_DISKS);
     }
     prefixes

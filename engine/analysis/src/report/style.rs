@@ -20,8 +20,8 @@ impl LegendEntry {
         Self { name, colour: index % COLOURS, dash: OF_CANDIDATES[index % OF_CANDIDATES.len()] }
     }
 
-    /// Creates the entry of a floor. `index` counts these from 0.
-    pub(super) fn floor(name: &str, index: usize) -> Self {
+    /// Creates the entry of a baseline. `index` counts these from 0.
+    pub(super) fn baseline(name: &str, index: usize) -> Self {
         Self { name: format!("{name} (baseline)"), colour: COLOURS, dash: 1 + index % (THEORY - 1) }
     }
 
@@ -61,7 +61,7 @@ impl LegendEntry {
     }
 }
 
-/// Colours for compared series. Floors have one more.
+/// Colours for compared series. Baselines have one more.
 pub(super) const COLOURS: usize = 8;
 
 const DASHES: [&[f64]; 8] =

@@ -107,7 +107,7 @@ fn columns(curves: &Curves<'_>, asked: &[Figure]) -> (Vec<Column>, bool) {
 }
 
 fn name(point: &Point, axis: &str) -> String {
-    setting_text(axis, point.axis(axis)) + if point.floor_axis() == Some(axis) { " (baseline)" } else { "" }
+    setting_text(axis, point.axis(axis)) + if point.baseline_axis() == Some(axis) { " (baseline)" } else { "" }
 }
 
 fn max_throughput(curve: &Curve<'_>) -> String {

@@ -35,7 +35,7 @@ struct Drawn {
 impl<'a> Tables<'a> {
     pub(super) fn new(group: &'a Group, mut points: Vec<&'a Point>, asked: &'a [Figure], width: usize) -> Self {
         let axes = naming(group);
-        // A floor stands with the first value of an axis that does not apply to it.
+        // A baseline stands with the first value of an axis that does not apply to it.
         let rank = |axis: &Varied, point: &Point| axis.rank(point) % axis.values.len();
         points.shared_sort_by_cached_key(|point| axes.iter().map(|axis| rank(axis, point)).collect::<Vec<_>>());
         Self { group, points, asked, width }
@@ -163,14 +163,14 @@ impl<'a> Tables<'a> {
         axes.extend(self.group.choices().into_iter().filter(|_| table.needs == Needs::Commands));
         let column = |axis: &&str| {
             let name = |row: &Row<'_>| {
-                let floor = match () {
-                    () if row.point.floor_axis() == Some(axis) => " (baseline)",
+                let baseline = match () {
+                    () if row.point.baseline_axis() == Some(axis) => " (baseline)",
                     () if *axis == "protocol" && row.point.lines.iter().any(|line| line["system"].is_object()) => {
                         " (service)"
                     }
                     () => "",
                 };
-                setting_text(axis, &row.point.setting(axis)) + floor
+                setting_text(axis, &row.point.setting(axis)) + baseline
             };
             Column::names(axis_text(axis), rows.iter().map(name))
         };

@@ -106,7 +106,7 @@ fn is_far_below_the_max_throughput(Job { point, dir, .. }: &Job<'_>) -> bool {
 /// Most times that such a window is measured again.
 const MAX_STALL_RETRIES: usize = 2;
 
-/// Derives the figures of a measured point, compares them with those of its floors, and stores them.
+/// Derives the figures of a measured point, compares them with those of its baselines, and stores them.
 pub(super) fn store(mut job: Job<'_>, mut examined: Examined) -> Result<(), RunError> {
     let instructions = count(&mut job)?;
     let is_eventful = examined.found.violation.is_some() || !examined.measured.faults.is_empty();

@@ -192,7 +192,7 @@ mod tests {
     }
 
     #[test]
-    fn protocol_specific_keys_do_not_separate_points_from_their_floors() {
+    fn protocol_specific_keys_do_not_separate_points_from_their_baselines() {
         let points = Spec::parse("name = 'x'", "x.toml", &["protocol=[echo,star,raft,multipaxos,zab,paxos]".into()]);
         let points = points.expect("a valid config").points();
         let shared: std::collections::BTreeSet<_> = points.iter().map(without_protocol).collect();
@@ -200,7 +200,7 @@ mod tests {
     }
 
     #[test]
-    fn a_plan_interleaves_and_puts_floors_first() {
+    fn a_plan_interleaves_and_puts_baselines_first() {
         let (spec, points) = (spec(), spec().points());
         let plan = RunOrder::of(&spec, &json!({SHARED_SEEDS: true})).plan(0..4);
         assert_eq!(plan.len(), 36);

@@ -63,7 +63,7 @@ impl RunOrder {
             };
             let rank = match point.cluster.protocol {
                 protocol if protocol == ProtocolName::ECHO => 0,
-                protocol => 1 + u8::from(!protocol.is_floor()),
+                protocol => 1 + u8::from(!protocol.is_baseline()),
             };
             ordered.push(OrderedPoint { seeds, rank, label: is_shared.then(|| label(&point.axes(), &varied)) });
         }

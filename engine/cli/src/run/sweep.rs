@@ -160,9 +160,9 @@ impl Sweep<'_> {
                 self.add_rates(None, interrupted, observer)?;
             }
             let (order, points) = (RunOrder::of(&self.spec, self.dir.manifest()), self.spec.points());
-            let has_candidates = points.iter().any(|point| !point.cluster.protocol.is_floor());
+            let has_candidates = points.iter().any(|point| !point.cluster.protocol.is_baseline());
             let is_baseline =
-                |&index: &usize| is_searched && has_candidates && points[index].cluster.protocol.is_floor();
+                |&index: &usize| is_searched && has_candidates && points[index].cluster.protocol.is_baseline();
             let baselines: BTreeSet<usize> = (0..points.len()).filter(is_baseline).collect();
             let lines = self.finished.lines();
             let rounds = rounds_in(&lines);

@@ -38,7 +38,7 @@ pub(crate) use percentiles::number_or_nan;
 pub(crate) use point::axis_text;
 pub use point::setting_of;
 pub use point::{
-    CommandCost, EventLine, FaultLine, Floor, Histograms, Leaders, LinkStats, Packets, Polling, StorageStats,
+    Baseline, CommandCost, EventLine, FaultLine, Histograms, Leaders, LinkStats, Packets, Polling, StorageStats,
 };
 pub(crate) use point_warning::SATURATED;
 pub use point_warning::{CPU_QUOTA, OVERLOADED, PointWarning};

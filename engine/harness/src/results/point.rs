@@ -135,17 +135,18 @@ pub struct Packets {
     pub links: Vec<LinkLine>,
 }
 
-/// Ratios of a point to its floors, the baselines `echo` and `star`. Below 1 is less throughput, or a shorter time.
+/// Ratios of a point to its baselines, `echo` and `star`. Below 1 is less throughput, or a shorter time.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[allow(missing_docs)]
-pub struct Floor {
+#[serde(rename = "Floor")]
+pub struct Baseline {
     pub echo_throughput_ratio: Option<f64>,
     pub echo_p50_ratio: Option<f64>,
     pub echo_p99_ratio: Option<f64>,
     pub star_throughput_ratio: Option<f64>,
     pub star_p50_ratio: Option<f64>,
     pub star_p99_ratio: Option<f64>,
-    /// True if the floor's own figures are doubtful, so that its ratios say little.
+    /// True if the baseline's own figures are doubtful, so that its ratios say little.
     pub echo_doubtful: bool,
     pub star_doubtful: bool,
 }

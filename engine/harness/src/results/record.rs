@@ -15,7 +15,7 @@ use super::operations::ByOperation;
 use super::parts::{FamilyParts, or_default};
 use super::percentiles::Percentiles;
 use super::point::{
-    CommandCost, EventLine, FaultLine, Floor, Histograms, Leaders, LinkStats, Polling, StorageStats, axis_text,
+    Baseline, CommandCost, EventLine, FaultLine, Histograms, Leaders, LinkStats, Polling, StorageStats, axis_text,
 };
 use super::point_warning::PointWarning;
 use super::regions::ByRegion;
@@ -111,8 +111,9 @@ pub struct PointRecord {
     /// The congestion control that its TCP sockets had; null without any.
     #[serde(default)]
     pub tcp_congestion: Option<String>,
-    /// Ratios of this point to its floors in the same run and repetition; null where the run has none.
-    pub floor: Option<Floor>,
+    /// Ratios of this point to its baselines in the same run and repetition; null where the run has none.
+    #[serde(rename = "floor")]
+    pub baseline: Option<Baseline>,
     /// Consensus groups led by each replica; null in results from before there were several.
     #[serde(default)]
     pub leaders: Option<Leaders>,

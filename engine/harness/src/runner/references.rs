@@ -1,4 +1,4 @@
-//! Reference measurements that several points share: the floors (the baselines `echo` and `star`), the disks under
+//! Reference measurements that several points share: the baselines (`echo` and `star`), the disks under
 //! the logs, and the counts of instructions.
 
 use std::collections::BTreeMap;
@@ -7,28 +7,28 @@ use std::path::PathBuf;
 use super::finished::RunError;
 use crate::cluster::nodes::log::LogFolder;
 use crate::diagnosis::doubts::warned;
-use crate::diagnosis::rules::baseline::slow_floor;
+use crate::diagnosis::rules::baseline::slow_baseline;
 use crate::figures::Figure;
 use crate::host::disk::Disk;
 use crate::host::instructions::Instructions;
 use crate::host::{at_home, random_name};
 use crate::remote;
-use crate::results::{Floor, Percentiles, PointRecord};
+use crate::results::{Baseline, Percentiles, PointRecord};
 use crate::spec::{Durability, FirstLeader, Point, ProtocolName, Spec};
 
 /// Reference measurements, made once and stored with each point.
 #[derive(Debug, Default)]
 pub struct References {
-    /// Floors by protocol, repetition, and the coordinates they share with the points that are compared with them; with
+    /// Baselines by protocol, repetition, and the coordinates they share with the points that are compared with them; with
     /// the first leader of each.
-    floors: BTreeMap<(ProtocolName, usize, String), Vec<(FirstLeader, Figures)>>,
+    baselines: BTreeMap<(ProtocolName, usize, String), Vec<(FirstLeader, Figures)>>,
     /// Disks by folder, whether writes bypass the page cache, and number of logs.
     pub disks: BTreeMap<(PathBuf, bool, usize), Disk>,
     /// Instructions by the index of the point, which all its repetitions share.
     pub instructions: BTreeMap<usize, Option<Instructions>>,
 }
 
-/// Throughput and response times of a floor, or of a point above it.
+/// Throughput and response times of a baseline, or of a point above it.
 #[derive(Clone, Copy, Debug)]
 struct Figures {
     completed_per_s: f64,
@@ -36,7 +36,7 @@ struct Figures {
     doubtful: bool,
 }
 
-/// Figures of a point over those of a floor.
+/// Figures of a point over those of a baseline.
 #[derive(Clone, Copy, Debug, Default)]
 struct Ratios {
     throughput: Option<f64>,
@@ -67,53 +67,54 @@ impl References {
         Ok(self.disks.get(&key).cloned())
     }
 
-    /// Keeps `result` for the points above it, if it is a floor.
+    /// Keeps `result` for the points above it, if it is a baseline.
     pub fn remember(&mut self, point: &Point, result: &PointRecord) {
         let protocol = point.cluster.protocol;
-        if protocol.is_floor() {
-            let alike = self.floors.entry((protocol, result.repetition, without_protocol(point))).or_default();
+        if protocol.is_baseline() {
+            let alike = self.baselines.entry((protocol, result.repetition, without_protocol(point))).or_default();
             alike.push((point.cluster.leader.clone(), Figures::of(result)));
         }
     }
 
-    /// Adds the ratios to its floors to `result`, with a warning for each slower floor. Keeps `result` if it is a
-    /// floor itself.
+    /// Adds the ratios to its baselines to `result`, with a warning for each slower baseline. Keeps `result` if it is a
+    /// baseline itself.
     pub fn compare(&mut self, point: &Point, result: &mut PointRecord) {
         self.remember(point, result);
         let (protocol, shared, own) = (point.cluster.protocol, without_protocol(point), Figures::of(result));
-        let floor = |name: ProtocolName| {
-            let alike = self.floors.get(&(name, result.repetition, shared.clone())).filter(|_| name != protocol)?;
-            // A protocol without a leader has no counterpart among floors with several.
+        let baseline = |name: ProtocolName| {
+            let alike = self.baselines.get(&(name, result.repetition, shared.clone())).filter(|_| name != protocol)?;
+            // A protocol without a leader has no counterpart among baselines with several.
             let fits = |leader: &FirstLeader| {
                 if protocol.has_leader() { *leader == point.cluster.leader } else { alike.len() == 1 }
             };
             alike.iter().find(|(leader, _)| fits(leader)).map(|&(_, figures)| figures)
         };
-        let echo = floor(ProtocolName::ECHO);
-        // `star` is the floor of replication, and `echo` does not replicate.
-        let star = floor(ProtocolName::STAR).filter(|_| protocol != ProtocolName::ECHO);
+        let echo = baseline(ProtocolName::ECHO);
+        // `star` is the baseline of replication, and `echo` does not replicate.
+        let star = baseline(ProtocolName::STAR).filter(|_| protocol != ProtocolName::ECHO);
         if echo.is_none() && star.is_none() {
             return;
         }
         let noise = noise(result.commands);
-        let [over_echo, over_star] = [(ProtocolName::ECHO, echo), (ProtocolName::STAR, star)].map(|(name, floor)| {
-            let Some(floor) = floor else { return Ratios::default() };
-            if own.is_faster_than(&floor, noise) {
-                let (per_s, p50_ns) = (floor.completed_per_s, floor.times.map(|times| times.p50));
-                result.warnings.push(slow_floor(name, per_s, p50_ns));
-                return Ratios::default();
-            }
-            own.over(&floor)
-        });
-        result.floor = Some(Floor {
+        let [over_echo, over_star] =
+            [(ProtocolName::ECHO, echo), (ProtocolName::STAR, star)].map(|(name, baseline)| {
+                let Some(baseline) = baseline else { return Ratios::default() };
+                if own.is_faster_than(&baseline, noise) {
+                    let (per_s, p50_ns) = (baseline.completed_per_s, baseline.times.map(|times| times.p50));
+                    result.warnings.push(slow_baseline(name, per_s, p50_ns));
+                    return Ratios::default();
+                }
+                own.over(&baseline)
+            });
+        result.baseline = Some(Baseline {
             echo_throughput_ratio: over_echo.throughput,
             echo_p50_ratio: over_echo.p50,
             echo_p99_ratio: over_echo.p99,
             star_throughput_ratio: over_star.throughput,
             star_p50_ratio: over_star.p50,
             star_p99_ratio: over_star.p99,
-            echo_doubtful: echo.is_some_and(|floor| floor.doubtful),
-            star_doubtful: star.is_some_and(|floor| floor.doubtful),
+            echo_doubtful: echo.is_some_and(|baseline| baseline.doubtful),
+            star_doubtful: star.is_some_and(|baseline| baseline.doubtful),
         });
     }
 }
@@ -132,11 +133,11 @@ impl Figures {
             || self.times.zip(other.times).is_some_and(|(own, other)| sooner(own, other))
     }
 
-    fn over(&self, floor: &Self) -> Ratios {
-        let ratio = |own: f64, floor: f64| (floor > 0.0).then(|| own / floor);
-        let times = |of: fn(Percentiles) -> u64| ratio(of(self.times?) as f64, of(floor.times?) as f64);
+    fn over(&self, baseline: &Self) -> Ratios {
+        let ratio = |own: f64, baseline: f64| (baseline > 0.0).then(|| own / baseline);
+        let times = |of: fn(Percentiles) -> u64| ratio(of(self.times?) as f64, of(baseline.times?) as f64);
         Ratios {
-            throughput: ratio(self.completed_per_s, floor.completed_per_s),
+            throughput: ratio(self.completed_per_s, baseline.completed_per_s),
             p50: times(|times| times.p50),
             p99: times(|times| times.p99),
         }
@@ -149,7 +150,7 @@ fn noise(commands: u64) -> f64 {
     (4.0 / (commands as f64).sqrt()).max(0.1)
 }
 
-/// Returns the coordinates that a point shares with its floors, the baselines `echo` and `star`: all but the protocol
+/// Returns the coordinates that a point shares with its baselines, `echo` and `star`: all but the protocol
 /// and those that only some protocols have.
 pub fn without_protocol(point: &Point) -> String {
     let mut axes = point.axes();

@@ -196,7 +196,7 @@ fn escaped(text: &str) -> String {
 /// Pixels for each letter of a caption.
 const CAPTION_LETTER: f64 = 6.6;
 
-/// Colours of the page on a white background; the last is for floors.
+/// Colours of the page on a white background; the last is for baselines.
 pub(super) const PALETTE: [&str; COLOURS + 1] =
     ["#0072b2", "#d55e00", "#00805c", "#b5568c", "#9a7400", "#3fa0d8", "#5b4bb5", "#7a4a2b", "#70777e"];
 pub(super) const PAPER: &str = "#fff";

@@ -6,7 +6,7 @@ use quorumbench_node::load::batch::{BatchHead, Writer};
 use quorumbench_node::load::request::Request;
 use quorumbench_node::replica::machine::Null;
 use quorumbench_node::replica::node::{Node, StorageMode};
-use quorumbench_protocols::floors::Star;
+use quorumbench_protocols::baselines::Star;
 use quorumbench_protocols::{Config, Frame, Head, Nanos, NodeId, Payload, Protocol, Transmit};
 
 use super::{Trace, WitnessViolation};

@@ -278,7 +278,7 @@ fn relaying(point: &Point, id: NodeId, group: u16) -> Option<Relaying> {
         id,
         group,
         election_timeout_ns: point.cluster.election_timeout.as_nanos() as u64,
-        bypasses: !point.cluster.protocol.is_floor(),
+        bypasses: !point.cluster.protocol.is_baseline(),
         readers: if point.read_share() > 0.0 && point.nic().is_some() { point.load.clients as u64 } else { 0 },
         has_blocking_syncs: point.get(&BLOCKING),
         mutant: Switch::default(),

@@ -121,7 +121,7 @@ fn keep_records(record: RecordOptions, client: &mut Client) {
 /// Tells a client how long a response may take, and which replicas are near.
 fn tell_distances(point: &Point, id: NodeId, client: &mut Client) {
     let index = id.0 as usize - point.replica_nodes();
-    if !point.cluster.protocol.is_floor() {
+    if !point.cluster.protocol.is_baseline() {
         let bandwidths = (0..point.replica_nodes()).filter_map(|replica| point.way(id.0 as usize, replica).bandwidth);
         let bandwidth = bandwidths.chain(point.nic()).min().filter(|_| point.has_links());
         client.probe_after(4 * point.longest_way() + point.wait_for_blocks(), bandwidth);

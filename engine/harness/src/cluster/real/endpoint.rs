@@ -242,7 +242,7 @@ fn longest_answer(point: &Point) -> usize {
 }
 
 /// Returns the most bytes that one node may have queued for another: slots that a follower lacks, a client's commands, or
-/// their answers. A frame that a link drops arrives only after a resend, or never with the floor protocols.
+/// their answers. A frame that a link drops arrives only after a resend, or never with the baseline protocols.
 fn bytes_on_the_way(point: &Point) -> usize {
     let value = if point.has_transactions() { MAX_COMMAND_BYTES } else { point.load.payload };
     let command = point.command_overhead().max(Batch::PREFIX_BYTES + CommandStream::KV_OVERHEAD) + value;

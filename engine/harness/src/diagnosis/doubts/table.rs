@@ -30,7 +30,7 @@ pub fn named(code: &str) -> Option<&'static WarningKind> {
     warning_kinds().find(|kind| kind.code == code)
 }
 
-/// The code of a figure that stands over a doubtful floor, or leaves out the slowest cases.
+/// The code of a figure that stands over a doubtful baseline, or leaves out the slowest cases.
 pub const FLAGGED: &str = "flagged";
 /// The code of a CPU time that lacks the cost of many sleeps.
 pub const POLLED: &str = "polled";

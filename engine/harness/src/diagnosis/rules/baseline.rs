@@ -12,7 +12,7 @@ pub(crate) const SLOW_FLOOR: WarningKind = warning(
 );
 
 /// Returns the warning about a baseline with this throughput and p50.
-pub(crate) fn slow_floor(baseline: ProtocolName, per_s: f64, p50_ns: Option<u64>) -> PointWarning {
+pub(crate) fn slow_baseline(baseline: ProtocolName, per_s: f64, p50_ns: Option<u64>) -> PointWarning {
     SLOW_FLOOR.warn(format!(
         "the baseline {baseline} does less but was slower, with {} commands/s and a p50 of {}; there is no ratio to it",
         thousands(per_s),

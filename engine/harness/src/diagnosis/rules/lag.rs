@@ -104,7 +104,8 @@ fn lags(point: &Point, measured: &Measured) -> Vec<Lag> {
         // A replica that the quorum needs is behind the leader, and still a part of the cluster.
         let mut counts: Vec<u64> = alike.map(stored).collect();
         counts.shared_sort_by(|a, b| b.cmp(a));
-        let needed = if has_one_log && !protocol.is_floor() { point.quorums().phase2().min(counts.len()) } else { 1 };
+        let needed =
+            if has_one_log && !protocol.is_baseline() { point.quorums().phase2().min(counts.len()) } else { 1 };
         let of_quorum = *counts.get(needed.checked_sub(1)?)? as f64;
         let stored = stored(replica) as f64;
         // A point ends with its last response. The notice that commits the last commands in flight may then still be queued.

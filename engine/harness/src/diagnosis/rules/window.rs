@@ -14,7 +14,7 @@ pub(crate) const WINDOW_LIMITED: WarningKind = warning(
 
 fn window_limited(Repetition { point, measured, .. }: &Repetition<'_>) -> Option<String> {
     let protocol = point.cluster.protocol;
-    if !point.has_links() || !protocol.has_leader() || protocol.is_floor() || !protocol.info().uses_transports {
+    if !point.has_links() || !protocol.has_leader() || protocol.is_baseline() || !protocol.info().uses_transports {
         return None;
     }
     slow_recovery(point, measured).or_else(|| far_follower(point, measured))

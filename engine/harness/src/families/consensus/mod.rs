@@ -1,10 +1,10 @@
-//! Consensus: protocols that order commands in a log, and the floors that they are compared with.
+//! Consensus: protocols that order commands in a log, and the baselines that they are compared with.
 #![expect(clippy::disallowed_types, reason = "only a protocol's family names it")]
 
 mod elections;
 mod routing;
 
-use quorumbench_protocols::floors::{Echo, Star};
+use quorumbench_protocols::baselines::{Echo, Star};
 use quorumbench_protocols::multipaxos::MultiPaxos;
 use quorumbench_protocols::paxos::Paxos;
 use quorumbench_protocols::raft::Raft;

@@ -169,7 +169,7 @@ fn links_allow_a_leader(point: &Point) -> Option<Conflict> {
 
 /// Returns whether replicas elect a leader over links with a known delay.
 fn elects(point: &Point) -> bool {
-    point.has_links() && point.cluster.protocol.has_leader() && !point.cluster.protocol.is_floor()
+    point.has_links() && point.cluster.protocol.has_leader() && !point.cluster.protocol.is_baseline()
 }
 
 /// Suggests an election timeout: two round trips, and at least one that is delayed by five times the mean jitter.

@@ -215,7 +215,7 @@ fn at_point(setting: &Setting<'_>, point: &Point, spares: usize) -> Option<Wrong
             let complaint = Complaint::new(format!("{TARGET} of \"{kind}\" has only learners"));
             Some((&TARGET, complaint.help(format!("voters are from 0 to {}", point.voters() - 1))))
         }
-        _ if protocol.is_floor() && kind.info().needs_tolerance() => {
+        _ if protocol.is_baseline() && kind.info().needs_tolerance() => {
             let complaint =
                 Complaint::new(format!("{}, a baseline, which tolerates no fault", of_protocol(&KIND, kind.name())));
             Some((&KIND, complaint.help("leave the baselines out, or use a kind that loses nothing")))

@@ -175,13 +175,13 @@ fn ports_exist(point: &Point) -> Option<Conflict> {
     })
 }
 
-/// Refuses a way to read that the protocol lacks. Floors cannot confirm their leader, leaderless protocols find the last
+/// Refuses a way to read that the protocol lacks. Baselines cannot confirm their leader, leaderless protocols find the last
 /// write only by deciding a slot, and a lease needs followers that promise to elect nobody else for a while.
 fn reads_exist(point: &Point) -> Option<Conflict> {
     use ReadsMode::{Index, Lease, Log, Stale};
     let (mode, protocol) = (point.reads.mode, point.cluster.protocol);
     let (why, help) = match mode {
-        Index | Lease | Stale if protocol.is_floor() => {
+        Index | Lease | Stale if protocol.is_baseline() => {
             ("a baseline, which reads through its log only", format!("leave {MODE} at \"{Log}\", or the baselines out"))
         }
         Index | Lease if protocol.is_leaderless() => {
@@ -301,9 +301,9 @@ fn round_is_free(point: &Point) -> bool {
         |leader| cluster.protocol == ProtocolName::ECHO || cluster.protocol.merges() || no_disk && decides(leader);
     let work =
         (cost.turn + cost.frame + point.get::<Duration>(&keys::SEND)).as_nanos() + cost.kib.as_nanos() * head / 1024;
-    // A floor keeps its first leader; other protocols may elect any voter.
+    // A baseline keeps its first leader; other protocols may elect any voter.
     let mut leaders =
-        (0..voters).filter(|&id| !cluster.protocol.is_floor() || point.first_leaders().any(|first| first == id));
+        (0..voters).filter(|&id| !cluster.protocol.is_baseline() || point.first_leaders().any(|first| first == id));
     let here = |replica: usize| (0..point.client_places()).any(|client| there_and_back(replicas + client, replica));
     let free = leaders.any(|leader| here(leader) && ordered(leader)) || beside && (0..replicas).any(here);
     free && work + bytes_at(point.nic()) == 0

@@ -2,7 +2,7 @@
 #![expect(clippy::disallowed_types, reason = "these are their facts")]
 
 use quorumbench_protocols::CommitNotice;
-use quorumbench_protocols::floors::{Echo, Star};
+use quorumbench_protocols::baselines::{Echo, Star};
 use quorumbench_protocols::multipaxos::MultiPaxos;
 use quorumbench_protocols::paxos::Paxos;
 use quorumbench_protocols::raft::Raft;
@@ -33,8 +33,8 @@ pub(super) static PAXOS: ProtocolInfo = ProtocolInfo {
     )
 };
 pub(super) static ECHO: ProtocolInfo =
-    ProtocolInfo::floor::<Echo>("echo", "baseline: one server responds to each batch, no replication");
-pub(super) static STAR: ProtocolInfo = ProtocolInfo::floor::<Star>(
+    ProtocolInfo::baseline::<Echo>("echo", "baseline: one server responds to each batch, no replication");
+pub(super) static STAR: ProtocolInfo = ProtocolInfo::baseline::<Star>(
     "star",
     "baseline: a fixed leader and one round trip to a majority, no fault tolerance",
 );

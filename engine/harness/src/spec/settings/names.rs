@@ -244,7 +244,7 @@ mod tests {
     fn names_lead_back() {
         for &protocol in ProtocolName::all() {
             assert_eq!(ProtocolName::named(protocol.name()), Some(protocol));
-            assert_eq!(protocol.is_floor(), protocol.purpose().starts_with("baseline: "));
+            assert_eq!(protocol.is_baseline(), protocol.purpose().starts_with("baseline: "));
         }
         assert_eq!(TransportName::named("tokio-tcp"), Some(TransportName::TokioTcp));
         assert_eq!(MachineName::named("Null"), None, "names are exact");

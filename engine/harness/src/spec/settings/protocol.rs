@@ -114,9 +114,9 @@ impl ProtocolName {
         if let Role::Trials(kind) = self.info().role { kind } else { ExperimentKind::Commands }
     }
 
-    /// Returns whether this is a floor: not a protocol, but a baseline for protocols.
-    pub const fn is_floor(self) -> bool {
-        matches!(self.info().role, Role::Floor)
+    /// Returns whether this is a baseline: not a protocol, but a reference for protocols.
+    pub const fn is_baseline(self) -> bool {
+        matches!(self.info().role, Role::Baseline)
     }
 
     /// Returns whether this is gossip, which orders nothing. Its runs measure how fast an update spreads, at what cost, and
@@ -141,7 +141,7 @@ impl ProtocolName {
         matches!(self.experiment(), ExperimentKind::Reconciliation)
     }
 
-    /// Returns whether this orders commands; floors and stores count, as the baselines of protocols that do.
+    /// Returns whether this orders commands; baselines and stores count, as the references of protocols that do.
     pub const fn orders(self) -> bool {
         matches!(self.experiment(), ExperimentKind::Commands)
     }

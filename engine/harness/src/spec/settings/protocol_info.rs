@@ -71,7 +71,7 @@ pub enum Role {
     /// Orders blocks, each with the batches that all replicas have taken.
     Chain { has_log: bool },
     /// Serves as a baseline, and does less than a protocol must.
-    Floor,
+    Baseline,
     /// Takes commands at each replica, and merges their writes without a log.
     Store(Propagation),
     /// Runs trials without clients.
@@ -122,9 +122,9 @@ impl ProtocolInfo {
         }
     }
 
-    /// Describes a floor, which survives no faults and so is not checked.
-    pub const fn floor<P: Protocol + Send + 'static>(name: &'static str, purpose: &'static str) -> Self {
-        Self { role: Role::Floor, ..Self::of::<P>(name, purpose) }
+    /// Describes a baseline, which survives no faults and so is not checked.
+    pub const fn baseline<P: Protocol + Send + 'static>(name: &'static str, purpose: &'static str) -> Self {
+        Self { role: Role::Baseline, ..Self::of::<P>(name, purpose) }
     }
 
     /// Describes a protocol that orders commands in a log.

@@ -1,4 +1,4 @@
-//! A node in virtual time, running the floors: the smallest protocols there are.
+//! A node in virtual time, running the baselines: the smallest protocols there are.
 
 use super::*;
 use crate::load::batch::{BatchHead, Writer};
@@ -7,7 +7,7 @@ use crate::replica::machine::{Kv, KvCommand, Null};
 use crate::settings::SnapshotBasis;
 use bytes::{Bytes, BytesMut};
 use quorumbench_protocols::Recipients;
-use quorumbench_protocols::floors::{Echo, Star};
+use quorumbench_protocols::baselines::{Echo, Star};
 use quorumbench_protocols::raft::Raft;
 use quorumbench_protocols::raft::membership::RaftMembers;
 use quorumbench_protocols::{Config, Deliver, DeliveryKind, Head, Payload};

@@ -310,7 +310,7 @@ mod tests {
     use quorumbench_node::load::request::Request;
     use quorumbench_node::replica::machine::Null;
     use quorumbench_node::replica::node::{SnapshotPolicy, StorageMode};
-    use quorumbench_protocols::floors::Echo;
+    use quorumbench_protocols::baselines::Echo;
     use quorumbench_protocols::raft::Raft;
     use quorumbench_protocols::{Config, Head, Payload};
 

@@ -1,4 +1,4 @@
-//! Floor of replication: a fixed leader, one broadcast and one acknowledgement per follower.
+//! Baseline of replication: a fixed leader, one broadcast and one acknowledgement per follower.
 //!
 //! There are no terms, elections or retransmissions: a lost frame or node stops it for ever.
 
@@ -16,7 +16,7 @@ use crate::window::{Window, slots_sent};
 use crate::wire::{Frame, Head, Lsn, Malformed, Nanos, NodeId, Payload, PeerSet, Recipients, Slot};
 
 /// Node 0, or the configured first leader, sends each batch to all, and commits it once it is durable on a majority,
-/// the leader included. **A floor, not a protocol.**
+/// the leader included. **A baseline, not a protocol.**
 #[derive(Clone, Debug)]
 pub struct Star {
     id: NodeId,
@@ -185,7 +185,7 @@ impl Protocol for Star {
         }
     }
 
-    /// Starts anew: a floor does not survive a crash.
+    /// Starts anew: a baseline does not survive a crash.
     fn recover(config: &Config, seed: u64, _records: &[Record]) -> Result<Self, Malformed> {
         Ok(Self::new(config, seed))
     }

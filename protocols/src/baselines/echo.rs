@@ -1,10 +1,10 @@
-//! Floor of the transport: one server delivers each batch as it comes, without replication or safety.
+//! Baseline of the transport: one server delivers each batch as it comes, without replication or safety.
 
 use crate::io::{Config, Delivery, DeliveryKind, Input, Outbox, Protocol, Record};
 use crate::reads;
 use crate::wire::{Malformed, Nanos, NodeId, Payload, Slot};
 
-/// Node 0, or the configured first leader, delivers whatever is submitted to it; the other nodes idle. **A floor,
+/// Node 0, or the configured first leader, delivers whatever is submitted to it; the other nodes idle. **A baseline,
 /// not a protocol.**
 #[derive(Debug)]
 pub struct Echo {
@@ -22,7 +22,7 @@ impl Protocol for Echo {
         Self { id: config.id, server, window: config.window, delivered: Slot::ZERO }
     }
 
-    /// Starts anew: a floor does not survive a crash.
+    /// Starts anew: a baseline does not survive a crash.
     fn recover(config: &Config, seed: u64, _records: &[Record]) -> Result<Self, Malformed> {
         Ok(Self::new(config, seed))
     }

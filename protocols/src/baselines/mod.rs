@@ -1,4 +1,4 @@
-//! Floors: minimal servers whose results those of protocols are compared with. **They are not protocols**: neither
+//! Baselines: minimal servers whose results those of protocols are compared with. **They are not protocols**: neither
 //! survives a fault.
 //!
 //! [`Echo`] measures transport and clients alone; [`Star`] is the cheapest form of replication. "Raft reaches 61 % of
