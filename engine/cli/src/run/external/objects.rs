@@ -7,8 +7,13 @@ use serde_json::{Deserializer, Map, Value as Json};
 
 /// Removes a terminal's control sequences (ECMA-48), such as colours.
 pub(crate) fn without_colours(text: &str) -> String {
-    // Line by line, so that a sequence without an end cannot swallow the points after it.
-    text.split('\n').map(|line| anstream::adapter::strip_str(line).to_string()).collect::<Vec<_>>().join("\n")
+    // A damaged sequence ends with its line, or where an object begins, so that it cannot swallow a point.
+    const ENDS: [char; 2] = ['\n', '{'];
+    let plain = |piece: &str| {
+        let (body, end) = piece.split_at(piece.trim_end_matches(ENDS).len());
+        anstream::adapter::strip_str(body).to_string() + end
+    };
+    text.split_inclusive(ENDS).map(plain).collect()
 }
 
 /// Returns the objects that are meant as points, and skips logs. A key of a point outside of an object is an error, so that no
@@ -86,7 +91,7 @@ mod tests {
             "50 %\r",
             "\x1b[1;32m",
             "\x1b(B",
-            "\x1b]0;no end\n",
+            "\x1b]0;no end",
             "é {é} {",
             "log {\"a\": 1} ",
             "\u{feff}[",
