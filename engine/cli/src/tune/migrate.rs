@@ -92,7 +92,7 @@ mod tests {
         };
         assert_eq!(second("min-rounds", json!({})), Some("traffic"));
         let traffic =
-            migrated("tune = ['gossip.interval']\ncluster.protocol = 'gossip'", json!({"goal": "min-traffic"}));
+            migrated("tune = ['gossip.interval']\ncluster.protocol = 'gossip'", json!({"goal": "min-traffic", "slo": "residue<1%"}));
         assert_eq!(traffic.space().map(|space| space.figures()[1].name).ok(), Some("rounds"));
         assert_eq!(second("min-time", json!({"knows_trade_offs": true})), Some("bytes-per-second"));
         let both = json!({"knows_trade_offs": true, "knows_update_rate": true});
