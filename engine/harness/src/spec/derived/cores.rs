@@ -9,14 +9,28 @@ use crate::spec::checks::conflict::{Conflict, excluded};
 use crate::spec::derived::copies::KEYS_OF_ALL_GROUPS;
 use crate::spec::keys::key::{Draft, Key};
 use crate::spec::keys::value::Value;
-use crate::spec::keys::{self, BANDWIDTH, CORES, EMULATION, GROUPS, MAX_GROUPS, PROTOCOL, REPLICAS};
-use crate::spec::settings::point::Point;
+use crate::spec::keys::{self, BANDWIDTH, CORES, EMULATION, GROUPS, HOSTS, MAX_GROUPS, PROTOCOL, REPLICAS};
+use crate::spec::settings::point::{MAX_HOSTS, Point};
 
 impl Point {
     /// Returns the number of nodes on the transport that are no clients: one for each core of each replica, or for each worker of
     /// trials. The clients' ids follow theirs.
     pub const fn replica_nodes(&self) -> usize {
         if self.cluster.workers > 0 { self.cluster.workers } else { self.cluster.replicas * self.cluster.cores }
+    }
+
+    /// Returns a point of trials with its workers, which are the only nodes on the transport. By default,
+    /// each of so many `machines` has one for each of its `cores`.
+    #[must_use]
+    pub fn on_cores(&self, machines: usize, cores: usize) -> Self {
+        let most = self.cluster.nodes.min(MAX_HOSTS);
+        let mut point = self.clone();
+        point.cluster.workers = match self.get(&HOSTS) {
+            0 => (machines * cores.min(most / machines).max(1)).clamp(2, most),
+            workers => workers,
+        };
+        point.load.clients = 0;
+        point
     }
 
     /// Adds up the values of each replica's cores, which come with their node ids. A replica without any value is left out.

@@ -21,7 +21,7 @@ pub(in crate::spec) fn own_key(protocol: &'static str, setting: &OwnSetting, is_
     };
     let kind = match kind {
         Kind::Label { .. } if unquoted(default).is_some() => Kind::Word,
-        Kind::Duration { .. } if unquoted(default).is_some() => Kind::WordOrDuration,
+        Kind::Duration { max, .. } if unquoted(default).is_some() => Kind::WordOrDuration { max },
         // Members get a size as a number of bytes.
         _ => kind,
     };

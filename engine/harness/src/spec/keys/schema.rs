@@ -109,6 +109,6 @@ fn scalar(kind: Kind) -> Json {
         | Kind::Places
         | Kind::Ycsb
         | Kind::Word
-        | Kind::WordOrDuration => json!({"type": "string"}),
+        | Kind::WordOrDuration { .. } => json!({"type": "string"}),
     }
 }

@@ -1,9 +1,11 @@
 //! Values of keys: their kinds, their text, and their conversion to the types of fields.
 
 use std::any::type_name;
+use std::collections::BTreeSet;
 use std::fmt;
 use std::net::IpAddr;
 use std::path::PathBuf;
+use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
 use quorumbench_node::relays::Topology;
@@ -11,9 +13,9 @@ use quorumbench_node::settings::units::{duration_text, limit_text, size_text};
 use quorumbench_node::settings::{Keys, Payloads, SyncTimes};
 use quorumbench_protocols::Setting;
 use quorumbench_protocols::names::Choice;
+use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::Value as Json;
 
-use crate::spec::keys::key::DAY;
 use crate::spec::settings::regions::{MAX_PLACES, Regions};
 
 /// Type and range of a key's values. Its text completes "must be ...".
@@ -106,7 +108,10 @@ pub enum Kind {
     /// Any word, which stays as it is written.
     Word,
     /// Likewise, but the shortest form of a duration counts as that duration.
-    WordOrDuration,
+    WordOrDuration {
+        /// The maximum of a duration.
+        max: Duration,
+    },
 }
 
 impl Kind {
@@ -114,17 +119,16 @@ impl Kind {
     #[must_use]
     pub const fn plain(self) -> Self {
         match self {
-            Self::SyncTimes { max } => Self::Duration { min: Duration::ZERO, max },
+            Self::SyncTimes { max } | Self::WordOrDuration { max } => Self::Duration { min: Duration::ZERO, max },
             Self::Payloads { max } => Self::Size { min: 0, max },
             Self::Word => Self::Label { max: MAX_WORD },
-            Self::WordOrDuration => Self::Duration { min: Duration::ZERO, max: DAY },
             _ => self,
         }
     }
 
     /// Returns whether a value keeps its spelling.
     pub(in crate::spec) const fn is_verbatim(self) -> bool {
-        matches!(self, Self::Word | Self::WordOrDuration)
+        matches!(self, Self::Word | Self::WordOrDuration { .. })
     }
 }
 
@@ -176,7 +180,7 @@ impl fmt::Display for Kind {
                 "`off`, `tree:F`, `chain`, `thrifty`, `rotating:F` or `regions`, with a fan-out F from 1 to {}",
                 Topology::MAX_FAN_OUT
             ),
-            Self::Word | Self::WordOrDuration => {
+            Self::Word | Self::WordOrDuration { .. } => {
                 write!(f, "a word of 1 to {MAX_WORD} letters, digits and `{WORD_SIGNS}`")
             }
         }
@@ -184,14 +188,14 @@ impl fmt::Display for Kind {
 }
 
 /// A valid value of a key. Equal values compare equal however they were written.
-#[derive(Clone, Debug, PartialEq)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub enum Value {
     /// A [`Kind::Label`], the region's name of a [`Kind::Leader`], a fault's [`Kind::Target`] of several nodes, the
     /// percentiles of a disk's syncs, the regions of nodes, a mix of payloads, a workload of YCSB, or a topology
     /// of relays.
     Label(String),
     /// A name from a [`Kind::Choice`] or [`Kind::Target`].
-    Choice(&'static str),
+    Choice(#[serde(deserialize_with = "interned")] ChoiceName),
     /// A number from a [`Kind::Count`], [`Kind::Quorum`] or [`Kind::Limit`], or the replica's id of a [`Kind::Target`] or
     /// [`Kind::Leader`].
     Count(u64),
@@ -219,6 +223,19 @@ pub enum Value {
     Folder(String),
     /// `auto`, for a [`Kind::Folder`], a [`Kind::Leader`] or `load.rate`.
     Auto,
+}
+
+/// Serde would borrow a plain `&str` from its input, which does not live that long.
+type ChoiceName = &'static str;
+
+/// Reads the name of a choice that another process has sent. Each name is allocated once.
+fn interned<'de, D: Deserializer<'de>>(deserializer: D) -> Result<ChoiceName, D::Error> {
+    static NAMES: Mutex<BTreeSet<ChoiceName>> = Mutex::new(BTreeSet::new());
+    let name = String::deserialize(deserializer)?;
+    let mut names = NAMES.lock().unwrap_or_else(PoisonError::into_inner);
+    let name = names.get(name.as_str()).copied().unwrap_or_else(|| name.leak());
+    names.insert(name);
+    Ok(name)
 }
 
 /// Writes the text that a config has between the quotes.

@@ -55,7 +55,7 @@ impl Value {
                 .map(|mix| Self::of_payloads(&mix))
                 .map_err(|problem| unfit(written, key, &problem)),
             (Kind::Relays, _) => relays(written).ok_or_else(|| refused(written, key)),
-            (Kind::Word | Kind::WordOrDuration, DeValue::String(text)) if is_verbatim_word(text) => {
+            (Kind::Word | Kind::WordOrDuration { .. }, DeValue::String(text)) if is_verbatim_word(text) => {
                 let plain = Self::of_plain(written, key).ok().flatten().filter(|value| value.to_string() == *text);
                 Ok(plain.unwrap_or_else(|| Self::Label(text.to_string())))
             }

@@ -14,9 +14,7 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 use crate::fault_kinds::Fault;
-use crate::spec::keys::HOSTS;
 use crate::spec::keys::value::{FromValue, Value};
-use crate::spec::settings::family_values::FamilyValues;
 use crate::spec::settings::names::{
     ArrivalName, Cipher, CounterName, Durability, Emulation, EntryName, MachineName, Mover, Pin, Placement,
     PreloadName, ProtocolName, QuicCongestion, QuicStreams, ReadsMode, SnapshotBasis, ThreadsName, TransportName, Wait,
@@ -64,7 +62,8 @@ pub struct Point {
     /// Values of the protocol's own keys, and the notice of commits.
     #[serde(default)]
     pub settings: Settings,
-    pub(in crate::spec) family_values: FamilyValues,
+    /// Values of the keys without a field that differ from their defaults, each with its key's coordinate.
+    pub(in crate::spec) family_values: Vec<(String, Value)>,
     /// Most nodes of any point of the config that would load cores unevenly if it were pinned; 0 without one.
     #[serde(default)]
     pub(in crate::spec) most_uneven_nodes: usize,
@@ -148,20 +147,6 @@ impl Point {
     pub fn fits_hosts(&self) -> bool {
         let has_sockets = self.cluster.protocol.sends_messages() && self.cluster.transport.has_sockets();
         has_sockets && self.network.emulation != Emulation::Packets && !self.is_attached()
-    }
-
-    /// Returns a point of trials with its workers, which are the only nodes on the transport. By default,
-    /// each of so many `machines` has one for each of its `cores`.
-    #[must_use]
-    pub fn on_cores(&self, machines: usize, cores: usize) -> Self {
-        let most = self.cluster.nodes.min(MAX_HOSTS);
-        let mut point = self.clone();
-        point.cluster.workers = match self.get(&HOSTS) {
-            0 => (machines * cores.min(most / machines).max(1)).clamp(2, most),
-            workers => workers,
-        };
-        point.load.clients = 0;
-        point
     }
 
     /// Returns the core that node `index` of `nodes` on a machine with these cores is pinned to, if it is.
