@@ -21,13 +21,12 @@ use quorumbench_harness::bundled;
 use quorumbench_harness::figures::void;
 use quorumbench_harness::host::{MEASURED_COMMIT, measured_commit};
 use quorumbench_harness::remote::passed_to_children;
-use quorumbench_harness::results::{Ending, StoredRun};
+use quorumbench_harness::results::{Ending, StoredRun, TRIALS_FILE};
 use quorumbench_harness::runner::observer::is_same_cause;
 use quorumbench_harness::spec::{
     Point, Spec, is_of_question, is_of_repetitions, sets_auto_load, without_auto_load, without_question,
     without_repetitions,
 };
-use quorumbench_harness::systems::TRIALS_FILE;
 use quorumbench_harness::text::console::exit::{INVALID, UNDECIDED, USAGE};
 use quorumbench_harness::text::console::note;
 use rustix::fs::{StatVfsMountFlags, getxattr, statvfs};

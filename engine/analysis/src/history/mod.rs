@@ -26,7 +26,7 @@ mod words;
 
 pub(super) use draft::Criteria;
 pub(super) use series::percent_text;
-pub use series::{RunValue, Series, Shift};
+pub use series::{RunValue, Series};
 pub(super) use tracking::Tracking;
 pub(super) use verdict::{Change, SeriesVerdict, Tracked};
 

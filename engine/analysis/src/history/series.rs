@@ -4,7 +4,6 @@ use quorumbench_harness::results::Coordinates;
 
 use super::changes;
 use crate::compare::Metric;
-use crate::compare::statistics::median;
 use crate::lists::listed;
 
 /// Values of one metric at one point.
@@ -35,16 +34,6 @@ pub struct RunValue {
 }
 
 impl Series {
-    /// Returns the changes, with the median levels before and after each.
-    pub fn shifts(&self) -> Vec<Shift> {
-        let levels: Vec<f64> = self.stretches().map(|values| median(&values)).collect();
-        let shift = |(&at, pair): (&usize, &[f64])| {
-            let (from, to) = (pair[0], pair[1]);
-            Shift { at, from, to, better: (to > from) == self.metric.more_is_better }
-        };
-        self.changes.iter().zip(levels.windows(2)).map(shift).collect()
-    }
-
     /// Names the experiment and the point.
     pub(crate) fn place(&self) -> String {
         format!("{} {}", self.name, self.point_text()).trim_end().to_owned()
@@ -64,26 +53,6 @@ impl Series {
     pub(super) fn stretches(&self) -> impl Iterator<Item = Vec<f64>> {
         let ranges = changes::clusters(&self.changes, self.values.len());
         ranges.map(|(from, to)| self.values[from..to].iter().map(|value| value.value).collect())
-    }
-}
-
-/// Change of a series from one level to another.
-#[derive(Clone, Copy, Debug, PartialEq)]
-pub struct Shift {
-    /// Index of the first value at the new level.
-    pub at: usize,
-    /// Old level: the median of its values.
-    pub from: f64,
-    /// New level: the median of its values.
-    pub to: f64,
-    /// True if the new level is better.
-    pub better: bool,
-}
-
-impl Shift {
-    /// Returns the new level as a multiple of the old one.
-    pub fn ratio(&self) -> f64 {
-        self.to / self.from
     }
 }
 

@@ -2,8 +2,7 @@
 
 use quorumbench_harness::results::StoredRun;
 use quorumbench_harness::sorting::InsertAll;
-use quorumbench_harness::spec::Spec;
-use quorumbench_harness::systems::stored_description;
+use quorumbench_harness::spec::{Spec, stored_description};
 use serde_json::Value as Json;
 
 use super::document::{Cell, Column, ReportUnit, Section, Table, TableRow};

@@ -392,7 +392,7 @@ impl RunArgs {
         self.hosts.check_placement(run.spec()).map_err(CommandError::usage)?;
         let _hosts = self.hosts.connect(std::slice::from_ref(run.spec()), Some(run.manifest()), self.quiet)?;
         let remedy = "begin a new run, or continue anyway with --across-hosts";
-        check_origin(dir, &run.differences(), run.is_computed() || self.across_hosts, remedy)?;
+        check_origin(dir, &run.differences(), run.is_simulated() || self.across_hosts, remedy)?;
         let finished = self.with_progress(slo.as_ref(), metrics, interrupted, &|progress| Ok(run.reopen(progress)?))?;
         show(&finished, run.spec(), slo.as_ref(), self.form())
     }

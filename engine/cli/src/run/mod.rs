@@ -43,7 +43,7 @@ pub use quorumbench_harness::results::store::ResumeError;
 pub use quorumbench_harness::runner::finished::{FailedPoint, Finished, RunError};
 pub use quorumbench_harness::runner::job::Experiment;
 pub use quorumbench_harness::runner::observer::{NoObserver, Observer};
-pub use resume::StoppedRun;
+use resume::StoppedRun;
 use sweep::{Sweep, described_points, hosts_of};
 
 use quorumbench_analysis::answer::IGNORED;

@@ -2,7 +2,6 @@
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
-use std::sync::atomic::AtomicBool;
 use std::time::{Instant, SystemTime};
 
 use quorumbench_harness::host::doctor::{doubts, findings_of};
@@ -22,9 +21,9 @@ use super::{Experiment, Finished, Observer, References, ResumeError, described, 
 use quorumbench_analysis::compare::INTERLEAVED;
 
 /// Stored run that may be unfinished: [`open`](Self::open) it, see whether it is [finished](Self::finished), and
-/// [resume](Self::resume) it if not. It keeps the config, overrides and seeds of its manifest.
+/// [reopen](Self::reopen) it if not. It keeps the config, overrides and seeds of its manifest.
 #[derive(Debug)]
-pub struct StoppedRun {
+pub(super) struct StoppedRun {
     dir: PathBuf,
     manifest: Json,
     spec: Spec,
@@ -35,7 +34,7 @@ impl StoppedRun {
     ///
     /// # Errors
     /// [`ResumeError`] if the folder has no run that can be resumed.
-    pub fn open(dir: &Path) -> Result<Self, ResumeError> {
+    pub(super) fn open(dir: &Path) -> Result<Self, ResumeError> {
         if dir.join("single-runs").is_dir() {
             return Err(ResumeError::Interleaved(dir.to_owned()));
         }
@@ -56,7 +55,7 @@ impl StoppedRun {
     }
 
     /// Returns the experiment's config.
-    pub fn spec(&self) -> &Spec {
+    pub(super) fn spec(&self) -> &Spec {
         &self.spec
     }
 
@@ -66,13 +65,13 @@ impl StoppedRun {
     }
 
     /// Returns a line for each property in which this machine or build differs from those that began the run.
-    pub fn differences(&self) -> Vec<String> {
+    pub(super) fn differences(&self) -> Vec<String> {
         [differences_to(&self.manifest, &described(&self.spec.points())), guests::other_versions(&self.manifest)]
             .concat()
     }
 
     /// Returns true if all figures are simulated, and so equal on every machine.
-    pub fn is_computed(&self) -> bool {
+    pub(super) fn is_simulated(&self) -> bool {
         self.spec.points().iter().all(Point::is_simulated)
     }
 
@@ -80,23 +79,13 @@ impl StoppedRun {
     ///
     /// # Errors
     /// [`ResumeError`] if the results cannot be read.
-    pub fn finished(&self) -> Result<Option<Finished>, ResumeError> {
+    pub(super) fn finished(&self) -> Result<Option<Finished>, ResumeError> {
         if self.manifest["state"] != "complete" {
             return Ok(None);
         }
         let restored = self.restore(read_lines(&self.dir.join("points.jsonl"), &self.manifest)?.lines)?;
         let doubts = doubts(&findings_of(&self.manifest), &self.spec.points());
         Ok(restored.plan.is_empty().then_some(Finished { doubts, ..restored.finished }))
-    }
-
-    /// Measures the missing points in their planned order. `interrupted` and `observer` are as for [`run`](super::run()).
-    ///
-    /// # Errors
-    /// [`ResumeError`] if the run cannot be resumed. Later failures are part of [`Finished`].
-    pub fn resume(&self, interrupted: &AtomicBool, observer: &mut dyn Observer) -> Result<Finished, ResumeError> {
-        let mut sweep = self.reopen(observer)?;
-        sweep.search_rates(interrupted, &mut |_, _| ());
-        Ok(sweep.run(None, interrupted, observer))
     }
 
     /// Opens the run's folder for more points. Rates that were found before stay.

@@ -9,7 +9,7 @@ use clap::Args;
 use quorumbench_harness::runner::finished::RunError;
 use quorumbench_harness::runner::job::Experiment;
 use quorumbench_harness::runner::observer::Observer;
-use quorumbench_harness::spec::{DescriptionFile, ProtocolName, Spec, names_protocol};
+use quorumbench_harness::spec::{DescriptionFile, ProtocolName, Spec, names_protocol, stored_description};
 use quorumbench_harness::text::console::{CommandError, note};
 use quorumbench_harness::text::shell_word;
 use quorumbench_harness::{bundled, systems};
@@ -119,7 +119,7 @@ pub(crate) fn options() -> String {
 
 /// Returns the copy of a description that results keep.
 pub(super) fn stored(file: &DescriptionFile) -> DescriptionFile {
-    DescriptionFile { path: file.path.clone(), text: systems::stored_description(&file.text) }
+    DescriptionFile { path: file.path.clone(), text: stored_description(&file.text) }
 }
 
 /// Says why a stored run cannot go on with the descriptions of `--system`; `None` if one matches the stored `copy`.

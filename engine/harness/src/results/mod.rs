@@ -58,3 +58,6 @@ pub use crate::figures::POINT_SCHEMA;
 
 /// The version of `run --json`.
 pub const RUN_SCHEMA: &str = "quorumbench.run/1";
+
+/// The variable with the path of the file in which the turns of an interleaved run share the trials of their systems.
+pub const TRIALS_FILE: &str = "QUORUMBENCH_TRIALS";

@@ -96,6 +96,7 @@ pub(crate) use parsing::error::{Complaint, Source, nearest};
 pub use parsing::expand::{CONFLICTS, NOTES};
 pub use parsing::overrides::is_settable;
 pub use parsing::question::{MAX_FIGURES, Question, figure_help, is_of_question, without_question};
+pub use parsing::stored_description::stored_description;
 pub use parsing::ycsb::is_ycsb_property;
 pub use quorumbench_node::settings::units::{duration_ns, duration_text, size_bytes, size_text};
 pub use quorumbench_node::settings::{Keys, OperationKind, SyncTimes, rounded};

@@ -33,10 +33,9 @@ pub use adapter::{
 };
 pub use cluster::logs::{keep_all_logs, keep_logs_in};
 pub use cluster::removal::{WrittenKeys, remove_keys};
-pub use cluster::trial::{TRIALS_FILE, run_trial, start_time};
+pub use cluster::trial::{run_trial, start_time};
 pub use cluster::{SharedClusters, keeper, try_hosts};
 pub use described::commands::commands as described_commands;
-pub use described::stored::stored_description;
 pub use described::{check_needs, overrides as described_overrides};
 pub use info::SystemInfo;
 

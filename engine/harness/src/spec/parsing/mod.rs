@@ -19,6 +19,8 @@ pub(super) mod properties;
 pub(super) mod question;
 pub(super) mod resolved;
 pub(super) mod scalar;
+pub(super) mod stored_description;
 pub(super) mod tables;
+pub(crate) mod template;
 pub(super) mod tune;
 pub(super) mod ycsb;

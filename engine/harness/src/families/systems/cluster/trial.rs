@@ -40,7 +40,6 @@ mod endpoints;
 mod replication;
 mod transcript;
 
-pub use cache::TRIALS_FILE;
 use transcript::{Recorder, Transcript};
 
 /// Runs the trial of a point, unless it needs none or has had one. `goes_on` is called every few milliseconds.

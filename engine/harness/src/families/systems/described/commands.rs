@@ -10,12 +10,12 @@ use super::description::Description;
 use super::lines::driver_token;
 use super::placeholders::{HERE, MAX_PEER_PORTS, Placeholders, SECRET};
 use super::programs::Programs;
-use super::template::Template;
 use crate::families::systems::adapter::secret::PASSWORD;
 use crate::families::systems::adapter::{ClusterPlan, MemberPlan, SystemSettings, find_program};
 use crate::process::foreign::Launch;
 use crate::process::user::User;
 use crate::spec::Point;
+use crate::spec::parsing::template::Template;
 use crate::text::shell_word;
 
 /// A command with its placeholders replaced.

@@ -10,9 +10,9 @@ use super::http::HttpSession;
 use super::http::api::HttpApi;
 use super::lines::{LinesSession, driver_token};
 use super::placeholders::{MemberList, Placeholders};
-use super::template::Template;
 use crate::families::systems::adapter::{MemberPlan, System, SystemSession, SystemSettings};
 use crate::families::systems::info::SystemInfo;
+use crate::spec::parsing::template::Template;
 use crate::spec::{DescriptionFacts, DescriptionFile, Durability, Point};
 
 /// A system as its file describes it.

@@ -15,8 +15,6 @@ mod reader;
 mod results;
 mod running;
 mod scope;
-pub(crate) mod stored;
-pub(crate) mod template;
 #[cfg(test)]
 mod tests;
 mod warnings;

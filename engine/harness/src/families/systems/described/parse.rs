@@ -9,11 +9,11 @@ use crate::bundled::BundledConfig;
 use crate::families::systems::adapter::keys::{PLAINTEXT_PASSWORD, SYSTEM_SETTINGS};
 use crate::families::systems::described::description::{CONNECTIONS, Description, Need, Wire};
 use crate::families::systems::described::placeholders::{DURABILITY, ELECTION_MS, HEARTBEAT_MS, MemberList, OF_DRIVER};
-use crate::families::systems::described::template::Template;
 use crate::families::systems::info::SystemInfo;
 use crate::families::systems::{etcd, zookeeper};
 use crate::spec::ProtocolName;
 use crate::spec::parsing::logins::announces_login;
+use crate::spec::parsing::template::Template;
 use crate::spec::{DescriptionFile, Durability, Kind, Source, SpecError, kind_of};
 use crate::spec::{check_name, check_protocol_name};
 use crate::text::folded;
@@ -351,3 +351,22 @@ fn durability(table: &Table<'_>, scope: &Scope) -> Result<Option<Durability>, Sp
 /// Keys of the built-in systems, which shared code reads from the table of any system.
 const RESERVED: [&str; 6] = ["ca", "cert", "user", PLAINTEXT_PASSWORD, "quota", "keepalive_time"];
 const MAX_ITEM_BYTES: usize = 1000;
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::spec::{BundledSystem, stored_description};
+
+    #[test]
+    fn a_stored_copy_is_a_description_with_the_same_settings() {
+        let settings = |text: &str| {
+            let file = DescriptionFile { path: "/kv.toml".into(), text: text.into() };
+            parse(&file).unwrap_or_else(|error| panic!("{error}")).0.settings
+        };
+        for system in BundledSystem::ALL {
+            let copy = stored_description(system.text);
+            assert_eq!(settings(&copy), settings(system.text));
+            assert_eq!(stored_description(&copy), copy);
+        }
+    }
+}

@@ -3,9 +3,9 @@
 use super::reader::{Entry, Table};
 use super::scope::{Place, Scope};
 use crate::families::systems::described::http::api::{HttpApi, HttpRequest, NUMBER, OF_KEY, OF_VALUE, Patterns};
-use crate::families::systems::described::template::Template;
 use crate::spec::SpecError;
 use crate::spec::parsing::logins::announces_login;
+use crate::spec::parsing::template::Template;
 
 pub(super) const KEYS: [&str; 14] = [
     "put",

@@ -5,7 +5,6 @@ use std::path::Path;
 
 use quorumbench_protocols::Settings;
 
-use super::template::Template;
 use crate::families::systems::adapter::SystemSettings;
 use crate::families::systems::adapter::keys::PLAINTEXT_PASSWORD;
 use crate::families::systems::adapter::secret::{password, user};
@@ -13,6 +12,7 @@ use crate::families::systems::adapter::tls::machine_bundle;
 use crate::host::at_home;
 use crate::spec::duration_text;
 use crate::spec::keys::value::AUTO;
+use crate::spec::parsing::template::Template;
 
 /// Placeholders that differ between members. Those of the first member also exist with the prefix `first.`.
 pub(crate) const OF_MEMBER: [&str; 9] =

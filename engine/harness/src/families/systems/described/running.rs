@@ -5,11 +5,11 @@ use quorumbench_protocols::SettingError;
 use super::description::Description;
 use super::http::api::{HttpApi, HttpRequest, NUMBER, OF_KEY, OF_VALUE};
 use super::placeholders::{ENDPOINTS, FOLDER, HERE, OF_ACCESS, OF_DRIVER, OF_ENDPOINT, SECRET};
-use super::template::Template;
 use crate::families::systems::adapter::secret::{PASSWORD, password, user};
 use crate::families::systems::adapter::tls::has_tls;
 use crate::spec::Point;
 use crate::spec::parsing::logins::announces_login;
+use crate::spec::parsing::template::Template;
 
 impl Description {
     /// Refuses a point that this description cannot measure, or one with a key that would have no effect.

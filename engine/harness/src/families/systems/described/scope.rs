@@ -9,7 +9,7 @@ use crate::families::systems::described::http::api::{NUMBER, OF_KEY, OF_VALUE};
 use crate::families::systems::described::placeholders::{
     FIRST, FOLDER, HERE, MAX_PEER_PORTS, OF_ACCESS, OF_CLUSTER, OF_DRIVER, OF_MEMBER, SECRET, further_peer,
 };
-use crate::families::systems::described::template::Template;
+use crate::spec::parsing::template::Template;
 use crate::spec::{SpecError, nearest};
 
 /// The place of a template, which decides the placeholders that it has besides those of the cluster and the settings.

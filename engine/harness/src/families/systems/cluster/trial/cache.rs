@@ -5,10 +5,8 @@ use std::{env, fs};
 use parking_lot::Mutex;
 
 use crate::cluster::reports::system::TrialFindings;
+use crate::results::TRIALS_FILE;
 use crate::spec::Point;
-
-/// The variable with the path of that file.
-pub const TRIALS_FILE: &str = "QUORUMBENCH_TRIALS";
 
 type Outcome = Result<TrialFindings, String>;
 

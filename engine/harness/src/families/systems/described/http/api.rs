@@ -9,10 +9,10 @@ use bytes::{BufMut as _, BytesMut};
 use super::super::encoding::{put_key, put_value, value_of};
 use super::super::placeholders::Placeholders;
 use super::super::quoting::find;
-use super::super::template::{Part, Template};
 use super::response::Response;
 use crate::families::systems::adapter::secret::PASSWORD;
 use crate::families::systems::adapter::{MemberStatus, SystemReply};
+use crate::spec::parsing::template::{Part, Template};
 
 /// Placeholders of a request's key and value: as text, and in Base64.
 pub(crate) const OF_KEY: [&str; 2] = [KEY, KEY_BASE64];

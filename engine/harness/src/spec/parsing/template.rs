@@ -7,7 +7,7 @@ pub(crate) struct Template {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum Part {
+pub(crate) enum Part {
     Text(String),
     Placeholder(String),
 }
@@ -44,12 +44,12 @@ impl Template {
     }
 
     /// Returns whether it has only text.
-    pub(super) fn is_filled(&self) -> bool {
+    pub(crate) fn is_filled(&self) -> bool {
         self.placeholders().next().is_none()
     }
 
     /// Replaces the placeholders that have a value. A value becomes text, so braces in it are never replaced in turn.
-    pub(super) fn fill(&self, value_of: &dyn Fn(&str) -> Option<String>) -> Self {
+    pub(crate) fn fill(&self, value_of: &dyn Fn(&str) -> Option<String>) -> Self {
         let mut filled = Self::default();
         for part in &self.parts {
             match part {
@@ -64,7 +64,7 @@ impl Template {
     }
 
     /// Returns the text, with the remaining placeholders in their braces.
-    pub(super) fn to_text(&self) -> String {
+    pub(crate) fn to_text(&self) -> String {
         let text = |part: &Part| match part {
             Part::Text(text) => text.clone(),
             Part::Placeholder(name) => format!("{{{name}}}"),
@@ -72,7 +72,7 @@ impl Template {
         self.parts.iter().map(text).collect()
     }
 
-    pub(super) fn parts(&self) -> &[Part] {
+    pub(crate) fn parts(&self) -> &[Part] {
         &self.parts
     }
 

@@ -6,9 +6,9 @@ use ring::digest::{Context, SHA256};
 use toml::Spanned;
 use toml::de::{DeTable, DeValue};
 
+use super::logins::may_hold_login;
 use super::template::Template;
 use crate::sorting::SharedSort;
-use crate::spec::parsing::logins::may_hold_login;
 
 /// Returns a description without its comments, and with only the placeholders of each value that may hold a login. The copy is a
 /// valid description with the same settings, and is its own copy.
@@ -79,22 +79,7 @@ const HEADING: &str = "# Checksum of the text that ... stands for: ";
 
 #[cfg(test)]
 mod tests {
-    use super::super::parse::parse;
     use super::*;
-    use crate::spec::{BundledSystem, DescriptionFile};
-
-    #[test]
-    fn a_stored_copy_is_a_description_with_the_same_settings() {
-        let settings = |text: &str| {
-            let file = DescriptionFile { path: "/kv.toml".into(), text: text.into() };
-            parse(&file).unwrap_or_else(|error| panic!("{error}")).0.settings
-        };
-        for system in BundledSystem::ALL {
-            let copy = stored_description(system.text);
-            assert_eq!(settings(&copy), settings(system.text));
-            assert_eq!(stored_description(&copy), copy);
-        }
-    }
 
     #[test]
     fn a_stored_copy_has_no_login_but_changes_with_one() {
