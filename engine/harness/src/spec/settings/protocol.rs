@@ -287,6 +287,10 @@ impl Serialize for ProtocolName {
 impl<'de> Deserialize<'de> for ProtocolName {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         let name = String::deserialize(deserializer)?;
+        // Blank settings are read from zeros, which give an empty name.
+        if name.is_empty() {
+            return Ok(Self::RAFT);
+        }
         Self::named(&name).ok_or_else(|| D::Error::custom(format!("this program has no protocol {name}")))
     }
 }
