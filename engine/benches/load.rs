@@ -8,7 +8,7 @@ use std::hint::black_box;
 use std::time::Duration;
 
 use criterion::{Criterion, Throughput, criterion_group, criterion_main};
-use quorumbench_harness::spec::Keys;
+use quorumbench_config::spec::Keys;
 use quorumbench_node::client::{Client, ClientOptions, Pace};
 use quorumbench_node::load::batch::BatchHead;
 use quorumbench_node::load::request::Request;

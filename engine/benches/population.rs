@@ -20,9 +20,9 @@ use std::hint::black_box;
 use std::time::Duration;
 
 use criterion::{Bencher, BenchmarkId, Criterion, Throughput, criterion_group, criterion_main};
-use quorumbench_harness::families::gossip::population::Population;
-use quorumbench_harness::families::gossip::settings::Gossip;
-use quorumbench_harness::spec::Spec;
+use quorumbench_config::spec::Spec;
+use quorumbench_gossip::gossip::population::Population;
+use quorumbench_gossip::gossip::settings::Gossip;
 use quorumbench_protocols::Prng;
 use rustix::time::{ClockId, clock_gettime};
 

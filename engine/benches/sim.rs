@@ -8,7 +8,7 @@
 use std::time::Duration;
 
 use criterion::{Criterion, Throughput, criterion_group, criterion_main};
-use quorumbench_harness::spec::ProtocolName;
+use quorumbench_config::spec::ProtocolName;
 use quorumbench_simulator::{ScenarioOverrides, SimFault, protocols};
 
 /// The same allocator as in the binary, so that the figures apply to it.

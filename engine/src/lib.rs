@@ -34,7 +34,7 @@ pub mod protocols {
 
 /// Key-value services that run as processes of their own, such as etcd, under the engine's load, faults and checks.
 pub mod systems {
-    pub use quorumbench_harness::systems::{
+    pub use quorumbench_systems::{
         MemberPlan, MemberPorts, MemberStatus, SessionBuffers, System, SystemReply, SystemRequest, SystemSession,
         SystemSettings,
     };

@@ -3,7 +3,7 @@
 use std::process::ExitCode;
 
 use quorumbench::{Allocator, Program};
-use quorumbench_harness::host;
+use quorumbench_machines::host;
 
 #[global_allocator]
 static ALLOCATOR: Allocator = Allocator;

@@ -2,18 +2,17 @@
 
 use std::process::ExitCode;
 
+use quorumbench_cli::cli::Cli;
 use quorumbench_cli::install_families;
-use quorumbench_harness::cluster::Builder;
-use quorumbench_harness::spec::{
+use quorumbench_config::spec::{
     OwnSetting, ProtocolInfo, ProtocolName, SettingForm, check_name, check_protocol_name, kind_of,
 };
-use quorumbench_harness::systems::{System, SystemInfo};
-use quorumbench_harness::text::console::{exit, fail};
-use quorumbench_harness::text::program;
+use quorumbench_config::text::console::{exit, fail};
+use quorumbench_config::text::program;
+use quorumbench_harness::cluster::Builder;
 use quorumbench_protocols::Protocol;
 use quorumbench_simulator::{CheckedProtocol, Simulator, checkers};
-
-use quorumbench_cli::cli::Cli;
+use quorumbench_systems::{System, SystemInfo};
 
 /// A program with all of quorumbench's subcommands, which know its protocols besides the built-in ones.
 ///

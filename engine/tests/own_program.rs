@@ -2,9 +2,10 @@
 
 use std::sync::atomic::AtomicBool;
 
+use quorumbench_config::spec::Spec;
+use quorumbench_harness::cluster;
 use quorumbench_harness::cluster::Extras;
-use quorumbench_harness::spec::Spec;
-use quorumbench_harness::{cluster, host};
+use quorumbench_machines::host;
 
 /// This process has not called `cluster::set_program`, and `PATH` has no `quorumbench` of this commit.
 #[test]

@@ -1,7 +1,7 @@
 //! Fuzzes the sessions of described systems with a member's replies, in `lines` and in HTTP.
 
 use quorumbench_cli::fuzzing::described_session;
-use quorumbench_harness::systems::{SessionBuffers, SystemRequest};
+use quorumbench_systems::{SessionBuffers, SystemRequest};
 
 const START: &str = "name = 'fuzz'\ndurability = 'none'\nstart = ['a', '{client}']\n";
 const HTTP: &str = r#"[http]

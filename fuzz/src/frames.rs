@@ -5,7 +5,7 @@ use std::sync::LazyLock;
 
 use bytes::Bytes;
 use quorumbench_cli::fuzzing::feed;
-use quorumbench_harness::spec::{Point, Spec};
+use quorumbench_config::spec::{Point, Spec};
 use quorumbench_protocols::{Frame, Head, NodeId};
 
 const CONFIGS: [&str; 9] = [

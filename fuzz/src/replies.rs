@@ -3,8 +3,8 @@
 use std::sync::LazyLock;
 
 use quorumbench_cli::fuzzing::sessions;
-use quorumbench_harness::spec::{Point, Spec};
-use quorumbench_harness::systems::{SessionBuffers, SystemRequest};
+use quorumbench_config::spec::{Point, Spec};
+use quorumbench_systems::{SessionBuffers, SystemRequest};
 
 const REQUESTS: [SystemRequest<'_>; 8] = [
     SystemRequest::Put("/a", b"b"),

@@ -1,8 +1,8 @@
 //! The stored bottlenecks and stages of points and curves.
 
+use quorumbench_config::sorting::SharedSort;
 use quorumbench_harness::cluster::Stages;
 use quorumbench_harness::results::{Bottleneck, Resource};
-use quorumbench_harness::sorting::SharedSort;
 use serde_json::Value as Json;
 
 use super::curves::Curve;

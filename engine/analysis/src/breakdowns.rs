@@ -1,8 +1,8 @@
 //! The ways to divide a point's commands into parts that have latencies of their own.
 
-use quorumbench_harness::figures::Figure;
-use quorumbench_harness::sorting::SharedSort;
-use quorumbench_harness::spec::OperationKind;
+use quorumbench_config::sorting::SharedSort;
+use quorumbench_config::spec::OperationKind;
+use quorumbench_config::spec::figures::Figure;
 
 use super::points::Point;
 

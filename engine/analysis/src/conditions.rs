@@ -1,9 +1,9 @@
 //! The conditions of results: measured or simulated, on which machine, and with which settings. An answer has them under Basis, and
 //! a saved chart in its caption.
 
+use quorumbench_config::spec::{Key, Kind, Point, Spec};
+use quorumbench_config::text::{joined, json_text, three_digits};
 use quorumbench_harness::results::{Coordinates, StoredRun, WORLD};
-use quorumbench_harness::spec::{Key, Kind, Point, Spec};
-use quorumbench_harness::text::{joined, json_text, three_digits};
 use quorumbench_node::settings::quoting::brief;
 use serde::Serialize;
 use serde_json::Value as Json;

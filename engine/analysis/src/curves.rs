@@ -2,10 +2,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use quorumbench_config::sorting::SharedSort;
+use quorumbench_config::spec::figures::Figure;
 use quorumbench_harness::diagnosis::doubts::warning_kinds;
-use quorumbench_harness::figures::Figure;
 use quorumbench_harness::results::{Coordinates, PointRecord, Resource, Shortfall, setting_of};
-use quorumbench_harness::sorting::SharedSort;
 use serde_json::Value as Json;
 
 use super::lists::{grouped, median};

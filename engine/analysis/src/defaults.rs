@@ -5,15 +5,15 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
-use quorumbench_harness::results::migrate::unrecorded_choice;
-use quorumbench_harness::results::{Coordinates, Resource, StoredRun, THREADS, WINDOW_BYTES, setting_of};
-use quorumbench_harness::sorting::InsertAll;
-use quorumbench_harness::spec::keys;
-use quorumbench_harness::spec::keys::value::AUTO;
-use quorumbench_harness::spec::{
+use quorumbench_config::sorting::InsertAll;
+use quorumbench_config::spec::keys;
+use quorumbench_config::spec::keys::value::AUTO;
+use quorumbench_config::spec::{
     Key, MIN_AUTO_SNAPSHOT_BYTES, MIN_AUTO_SNAPSHOT_SLOTS, ProtocolName, SnapshotBasis, Spec, quic_congestion_name,
 };
-use quorumbench_harness::text::{bytes_text, json_text};
+use quorumbench_config::text::{bytes_text, json_text};
+use quorumbench_harness::results::migrate::unrecorded_choice;
+use quorumbench_harness::results::{Coordinates, Resource, StoredRun, THREADS, WINDOW_BYTES, setting_of};
 use serde::Deserialize;
 use serde_json::Value as Json;
 

@@ -1,11 +1,11 @@
 //! The doubts about the figures of a point, over its repetitions.
 
+use quorumbench_config::sorting::SharedSort;
+use quorumbench_config::spec::MIN_ROUNDS;
+use quorumbench_config::spec::figures::{Combine, Figure, Scale};
 use quorumbench_harness::diagnosis::doubts::{Doubt, FLAGGED, POLLED, WarningKind, doubts, is_cut_short, warned};
 use quorumbench_harness::diagnosis::warnings::{GENERATOR_LIMITED, OVERLOADED};
-use quorumbench_harness::figures::{Combine, Figure, Scale};
 use quorumbench_harness::results::{Percentiles, PointWarning};
-use quorumbench_harness::sorting::SharedSort;
-use quorumbench_harness::spec::MIN_ROUNDS;
 use serde::Deserialize;
 use serde_json::Value as Json;
 

@@ -1,8 +1,8 @@
 //! A figure over the repetitions of a point: its value and its interval.
 
+use quorumbench_config::spec::MIN_ROUNDS;
+use quorumbench_config::spec::figures::{Combine, Figure, ResultKind, Scale};
 use quorumbench_harness::diagnosis::warnings::{MIN_TAIL, commands_beyond};
-use quorumbench_harness::figures::{Combine, Figure, ResultKind, Scale};
-use quorumbench_harness::spec::MIN_ROUNDS;
 use serde_json::Value as Json;
 
 use super::compare::statistics::{Design, least_observations, median, median_interval};

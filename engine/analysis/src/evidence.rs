@@ -9,9 +9,9 @@
 
 use std::collections::BTreeMap;
 
-use quorumbench_harness::figures::{Combine, Figure};
-use quorumbench_harness::sorting::InsertAll;
-use quorumbench_harness::spec::MIN_ROUNDS;
+use quorumbench_config::sorting::InsertAll;
+use quorumbench_config::spec::MIN_ROUNDS;
+use quorumbench_config::spec::figures::{Combine, Figure};
 
 use super::compare::statistics::{mann_whitney, ratio};
 use super::estimate::Estimate;
@@ -92,7 +92,7 @@ impl Difference {
     }
 
     /// Returns the larger value over the smaller.
-    pub(crate) fn factor(&self) -> f64 {
+    pub fn factor(&self) -> f64 {
         self.ratio.max(self.ratio.recip())
     }
 

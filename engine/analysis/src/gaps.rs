@@ -1,7 +1,7 @@
 //! The rates that measured curves lack: where a max throughput or the highest rate within an SLO may still lie, and one that overloads.
 
+use quorumbench_config::spec::curve_id;
 use quorumbench_harness::results::StoredRun;
-use quorumbench_harness::spec::curve_id;
 
 use super::curves::Step;
 use super::limits::Limits;

@@ -1,12 +1,12 @@
 //! Limits on figures, such as `p99<5ms`, of which an SLO consists.
 
+use quorumbench_config::spec::figures::{COMMANDS, Combine, Figure, ResultKind, Scale};
+use quorumbench_config::spec::{OperationKind, Question, Spec, duration_ns, figure_help, size_bytes};
+use quorumbench_config::text::terminal::visible;
+use quorumbench_config::text::{folded, joined};
 use quorumbench_harness::diagnosis::doubts::{Doubt, failing};
 use quorumbench_harness::diagnosis::warnings::{OVERLOADED, commands_beyond};
-use quorumbench_harness::figures::{COMMANDS, Combine, Figure, ResultKind, Scale};
 use quorumbench_harness::results::StoredRun;
-use quorumbench_harness::spec::{OperationKind, Question, Spec, duration_ns, figure_help, size_bytes};
-use quorumbench_harness::text::terminal::visible;
-use quorumbench_harness::text::{folded, joined};
 use serde::Serialize;
 use serde_json::Value as Json;
 
@@ -200,7 +200,7 @@ pub fn check_needs(figure: Figure, spec: &Spec) -> Result<(), String> {
     let needs = figure.needs();
     if needs.iter().any(|&needs| spec.has(needs)) {
         return Ok(());
-    } else if !COMMANDS.has(figure) && spec.points().iter().all(quorumbench_harness::spec::Point::is_stream) {
+    } else if !COMMANDS.has(figure) && spec.points().iter().all(quorumbench_config::spec::Point::is_stream) {
         let own = "p50, p99, stream-residue and stream-bytes-per-second";
         return Err(format!("{} is a metric of trials; a stream has {own}", figure.name));
     }

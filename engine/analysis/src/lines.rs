@@ -2,7 +2,7 @@
 
 use std::fmt::Write as _;
 
-use quorumbench_harness::text::terminal::{self, Column, fill, visible};
+use quorumbench_config::text::terminal::{self, Column, fill, visible};
 use serde::Serialize;
 
 use super::lists::listed;
@@ -11,7 +11,7 @@ use super::markdown::escaped;
 /// The statements under one label.
 #[derive(Clone, Debug, Serialize)]
 pub struct Line {
-    pub(crate) label: String,
+    pub label: String,
     pub entries: Vec<Entry>,
     /// A head and rows; may be empty. A line with a table has its notes as entries, and no text for scripts.
     pub(super) table: Vec<Vec<String>>,

@@ -3,7 +3,7 @@
 use std::cmp::Ordering;
 use std::collections::BTreeSet;
 
-use quorumbench_harness::sorting::sorted_indices;
+use quorumbench_config::sorting::sorted_indices;
 
 use super::compare::statistics;
 

@@ -9,9 +9,9 @@
 
 use std::ops::RangeInclusive;
 
-use quorumbench_harness::figures::{Figure, Scale, more};
+use quorumbench_config::spec::MIN_ROUNDS;
+use quorumbench_config::spec::figures::{Figure, Scale, more};
 use quorumbench_harness::results::{Resource, Shortfall};
-use quorumbench_harness::spec::MIN_ROUNDS;
 
 use super::curves::{Curve, Step, TWO_STEPS};
 use super::estimate::Estimate;

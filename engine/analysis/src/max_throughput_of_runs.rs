@@ -2,11 +2,11 @@
 
 use std::collections::BTreeMap;
 
-use quorumbench_harness::figures::{Figure, Scale, more};
+use quorumbench_config::sorting::InsertAll;
+use quorumbench_config::spec::MIN_ROUNDS;
+use quorumbench_config::spec::figures::{Figure, Scale, more};
 use quorumbench_harness::results::searched::SEARCHED;
 use quorumbench_harness::results::{Coordinates, StoredRun};
-use quorumbench_harness::sorting::InsertAll;
-use quorumbench_harness::spec::MIN_ROUNDS;
 use serde_json::Value as Json;
 
 use super::curves::{Curve, curve_of};

@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 use std::fmt;
 
+use quorumbench_config::text::joined;
 use quorumbench_harness::results::{Coordinates, setting_of};
-use quorumbench_harness::text::joined;
 use serde::{Serialize, Serializer};
 use serde_json::{Map, Value as Json};
 

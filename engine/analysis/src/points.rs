@@ -2,15 +2,15 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use quorumbench_harness::figures::{COMMANDS, Figure, RESULT_KINDS, ResultKind};
-use quorumbench_harness::results::searched::{Probe, SearchedCurve};
-use quorumbench_harness::results::{Coordinates, PointRecord, PointWarning, StoredRun, WINDOW_BYTES, WORLD};
-use quorumbench_harness::sorting::{InsertAll, SharedSort};
-use quorumbench_harness::spec::keys::value::AUTO;
-use quorumbench_harness::spec::{
+use quorumbench_config::sorting::{InsertAll, SharedSort};
+use quorumbench_config::spec::figures::{COMMANDS, Figure, RESULT_KINDS, ResultKind};
+use quorumbench_config::spec::keys::value::AUTO;
+use quorumbench_config::spec::{
     ProtocolName, Spec, StoppingRule, SyncTimes, curve_id, duration_ns, fault_values, size_bytes,
 };
-use quorumbench_harness::text::{json_text, shortened, thousands};
+use quorumbench_config::text::{json_text, shortened, thousands};
+use quorumbench_harness::results::searched::{Probe, SearchedCurve};
+use quorumbench_harness::results::{Coordinates, PointRecord, PointWarning, StoredRun, WINDOW_BYTES, WORLD};
 use serde::Deserialize;
 use serde_json::Value as Json;
 

@@ -7,8 +7,8 @@
 
 use std::f64::consts::FRAC_PI_2;
 
-use quorumbench_harness::sorting::SharedSort;
-use quorumbench_harness::spec::MAX_ROUNDS;
+use quorumbench_config::sorting::SharedSort;
+use quorumbench_config::spec::MAX_ROUNDS;
 
 /// The logarithms of at least two values.
 pub(super) struct LogSample {

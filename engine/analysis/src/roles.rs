@@ -1,6 +1,6 @@
 //! The role of an axis: a setting that users choose, or a condition that they are given.
 
-use quorumbench_harness::spec::Spec;
+use quorumbench_config::spec::Spec;
 
 /// Returns true for an axis that never wins: the load, the network, the hardware, the size of the cluster, and faults.
 ///

@@ -1,6 +1,6 @@
 //! The rows and columns that a table of figures has for some points, in a terminal and in a report alike.
 
-use quorumbench_harness::figures::{COMMANDS, Figure, Table};
+use quorumbench_config::spec::figures::{COMMANDS, Figure, Table};
 use quorumbench_harness::results::FaultLine;
 use serde_json::Value as Json;
 

@@ -3,10 +3,10 @@
 use std::path::{Path, PathBuf};
 use std::{fs, io};
 
+use quorumbench_config::sorting::SharedSort;
+use quorumbench_config::text::console::CommandError;
+use quorumbench_config::text::files::is_absent;
 use quorumbench_harness::results::{SIDES, StoredRun, may_be_run, read_manifest};
-use quorumbench_harness::sorting::SharedSort;
-use quorumbench_harness::text::console::CommandError;
-use quorumbench_harness::text::files::is_absent;
 
 use super::compare::INTERLEAVED;
 

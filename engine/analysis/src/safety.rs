@@ -1,10 +1,10 @@
 //! The verdict on the validity of a stored run: its safety violations, and the checks that gave no evidence.
 
+use quorumbench_config::spec::ProtocolName;
+use quorumbench_config::spec::figures::void;
 use quorumbench_harness::diagnosis::doubts::{WarningKind, WarningSeverity, warning_kinds};
 use quorumbench_harness::diagnosis::warnings::UNCHECKED;
-use quorumbench_harness::figures::void;
 use quorumbench_harness::results::{PointWarning, StoredRun};
-use quorumbench_harness::spec::ProtocolName;
 use serde_json::Value as Json;
 
 use super::verdict::{Failure, Verdict};
@@ -33,7 +33,7 @@ pub(crate) fn of_build(run: &StoredRun) -> Verdict {
 }
 
 /// Fails a run of `measure` in which the program has printed a result without any completed command.
-pub(crate) fn of_program(run: &StoredRun) -> Verdict {
+pub fn of_program(run: &StoredRun) -> Verdict {
     let empty = run.points.values().flatten().filter(|line| void(line).is_some()).count();
     match run.manifest["program"].as_str() {
         Some(program) if empty > 0 => {

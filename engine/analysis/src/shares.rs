@@ -1,6 +1,6 @@
 //! Confidence intervals of shares that trials estimate, such as the trials that reached every node.
 
-use quorumbench_harness::figures::{Figure, ResultKind};
+use quorumbench_config::spec::figures::{Figure, ResultKind};
 use serde_json::Value as Json;
 
 use super::ratios::student;

@@ -3,12 +3,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
+use quorumbench_config::sorting::SharedSort;
+use quorumbench_config::spec::Placement;
+use quorumbench_config::spec::keys::value::AUTO;
+use quorumbench_config::text::terminal::visible;
+use quorumbench_config::text::{joined, json_text, percent_text, shortened};
 use quorumbench_harness::results::{Coordinates, StoredRun};
-use quorumbench_harness::sorting::SharedSort;
-use quorumbench_harness::spec::Placement;
-use quorumbench_harness::spec::keys::value::AUTO;
-use quorumbench_harness::text::terminal::visible;
-use quorumbench_harness::text::{joined, json_text, percent_text, shortened};
 use serde_json::Value as Json;
 
 use super::lists::{distinct, grouped};

@@ -1,8 +1,8 @@
 //! Results as text for a terminal: tables of figures, and warnings.
 
-use quorumbench_harness::figures::{COMMANDS, Figure};
+use quorumbench_config::spec::figures::{COMMANDS, Figure};
+use quorumbench_config::text::terminal::wrap;
 use quorumbench_harness::results::StoredRun;
-use quorumbench_harness::text::terminal::wrap;
 
 use super::answer::{Curves, question_of};
 use super::points::{BadLine, Group, Point, groups};
@@ -13,8 +13,8 @@ pub(super) mod doubts;
 mod plot;
 mod tables;
 
+pub use quorumbench_config::text::{thousands, time_text};
 use quorumbench_harness::cluster::CpuLayout;
-pub use quorumbench_harness::text::{thousands, time_text};
 use tables::Tables;
 
 /// The tables of a run after the systems that it measured, and the warnings that they leave out, a line each.

@@ -5,10 +5,10 @@
 //! Each round after the tenth measures the two least certain rates. A rate is done when it has ten rounds, its p50 is
 //! known to within `run.precision`, and its p99 to within four times that.
 
-use quorumbench_harness::figures::Figure;
+use quorumbench_config::sorting::SharedSort;
+use quorumbench_config::spec::figures::Figure;
+use quorumbench_config::spec::{MIN_ROUNDS, Point, curve_id};
 use quorumbench_harness::results::StoredRun;
-use quorumbench_harness::sorting::SharedSort;
-use quorumbench_harness::spec::{MIN_ROUNDS, Point, curve_id};
 
 use super::curves::{Curve, Step};
 use super::lists::grouped;

@@ -3,7 +3,7 @@
 use std::fmt;
 
 use clap::ValueEnum;
-use quorumbench_harness::text::console::exit;
+use quorumbench_config::text::console::exit;
 use serde::{Serialize, Serializer};
 use serde_json::Value as Json;
 
@@ -41,7 +41,7 @@ pub enum FailOn {
 pub(crate) const DOUBLING: f64 = 2.0;
 
 impl Verdict {
-    pub(crate) fn undecided(reason: impl Into<String>) -> Self {
+    pub fn undecided(reason: impl Into<String>) -> Self {
         Self::Undecided(reason.into())
     }
 
@@ -56,7 +56,7 @@ impl Verdict {
     }
 
     /// Names the run that the reason is about, such as `the base build`.
-    pub(crate) fn of(self, subject: &str) -> Self {
+    pub fn of(self, subject: &str) -> Self {
         match self {
             Self::Passed => self,
             Self::Undecided(reason) => Self::Undecided(format!("in {subject}, {reason}")),
@@ -76,7 +76,7 @@ impl Verdict {
         }
     }
 
-    pub(crate) const fn name(&self) -> &'static str {
+    pub const fn name(&self) -> &'static str {
         match self {
             Self::Passed => "passed",
             Self::Undecided(_) => "undecided",

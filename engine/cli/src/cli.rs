@@ -6,15 +6,21 @@ use std::process::{self, ExitCode};
 
 use clap::error::{ContextKind, ContextValue, ErrorKind};
 use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
+use quorumbench_analysis::compare::cli::CompareArgs;
+use quorumbench_analysis::export::cli::ExportArgs;
+use quorumbench_analysis::history::cli::HistoryArgs;
+use quorumbench_analysis::report::cli::ReportArgs;
+use quorumbench_config::spec::is_settable;
+use quorumbench_config::text::console::{CommandError, exit, fail, note, print, shown, typed};
+use quorumbench_config::text::terminal::width;
+use quorumbench_config::text::{program, set_option};
 use quorumbench_harness::cluster::{self, ChildError};
-use quorumbench_harness::host::doctor::cli::DoctorArgs;
-use quorumbench_harness::process::foreign;
-use quorumbench_harness::spec::is_settable;
-use quorumbench_harness::text::console::{CommandError, exit, fail, note, print, shown, typed};
-use quorumbench_harness::text::terminal::width;
-use quorumbench_harness::text::{program, set_option};
-use quorumbench_harness::{host, remote, systems};
+use quorumbench_machines::host;
+use quorumbench_machines::host::doctor::cli::DoctorArgs;
+use quorumbench_machines::process::foreign;
+use quorumbench_machines::remote;
 use quorumbench_simulator::cli::SimArgs;
+use quorumbench_systems as systems;
 
 use crate::calibrate::cli::CalibrateArgs;
 use crate::run::cli::RunArgs;
@@ -22,10 +28,6 @@ use crate::run::external::cli::MeasureArgs;
 use crate::run::hosts::examine;
 use crate::schema::SchemaArgs;
 use crate::tune::cli::TuneArgs;
-use quorumbench_analysis::compare::cli::CompareArgs;
-use quorumbench_analysis::export::cli::ExportArgs;
-use quorumbench_analysis::history::cli::HistoryArgs;
-use quorumbench_analysis::report::cli::ReportArgs;
 
 mod list;
 mod manual;
@@ -148,7 +150,7 @@ impl Cli {
             Command::Man => Ok(print(&man_page(Self::definition()))),
             Command::Sim(arguments) => return arguments.execute(),
             Command::Node => return child(cluster::node()),
-            Command::Trials => return child(quorumbench_harness::families::host_of_trials()),
+            Command::Trials => return child(quorumbench_gossip::host_of_trials()),
             Command::Host => return child(remote::host()),
             Command::Count => return child(cluster::counting::serve()),
             Command::Member { run, command } => return child(foreign::member(run, &command)),

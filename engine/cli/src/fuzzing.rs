@@ -1,8 +1,26 @@
 //! Entries to private parsers, for the targets in `fuzz/`.
 
-use crate::run::external::{objects, printed};
 use quorumbench_analysis::history::imported;
-pub use quorumbench_harness::fuzzing::{described_session, feed, is_trace, sessions};
+use quorumbench_config::spec::{ExperimentKind, Point};
+use quorumbench_protocols::Frame;
+pub use quorumbench_systems::fuzzing::{described_session, sessions};
+
+use crate::run::external::{objects, printed};
+
+/// Gives a replica of the point, or a host of its trials, one frame in each turn.
+pub fn feed(point: &Point, frames: &[Frame]) {
+    match point.cluster.protocol.experiment() {
+        ExperimentKind::Commands => quorumbench_harness::cluster::feed_replica(point, frames),
+        ExperimentKind::Epidemics => quorumbench_gossip::gossip::FEED_HOST(point, frames),
+        ExperimentKind::Detection => quorumbench_gossip::swim::FEED_HOST(point, frames),
+        ExperimentKind::Reconciliation => {}
+    }
+}
+
+/// Returns whether the bytes are an editing trace.
+pub fn is_trace(bytes: &[u8]) -> bool {
+    quorumbench_families::editing::trace::parse(bytes).is_ok()
+}
 
 /// Returns whether the text is an output of a program that `measure` takes.
 pub fn is_printed(text: &str) -> bool {

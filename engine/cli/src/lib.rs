@@ -12,7 +12,6 @@
 //! | [`cli`] | the command line |
 
 use quorumbench_harness::cluster::Builder;
-use quorumbench_harness::families::FAMILIES;
 use quorumbench_harness::family::{self, Family};
 
 mod progress;
@@ -27,6 +26,23 @@ pub mod schema;
 
 #[cfg(feature = "fuzzing")]
 pub mod fuzzing;
+
+/// The built-in families, in the order of their keys and metrics. Configs and exports have that order, so a new family comes last.
+const FAMILIES: &[&Family] = &[
+    &quorumbench_harness::families::consensus::FAMILY,
+    &quorumbench_harness::families::libraries::FAMILY,
+    &quorumbench_families::transactions::FAMILY,
+    &quorumbench_gossip::gossip::FAMILY,
+    &quorumbench_families::stores::FAMILY,
+    &quorumbench_gossip::swim::FAMILY,
+    &quorumbench_families::quorums::FAMILY,
+    &quorumbench_families::byzantine::FAMILY,
+    &quorumbench_families::chains::tendermint::FAMILY,
+    &quorumbench_families::chains::nakamoto::FAMILY,
+    &quorumbench_families::editing::FAMILY,
+    &quorumbench_systems::FAMILY,
+    &quorumbench_systems::described::FAMILY,
+];
 
 /// Installs the built-in families, and the builders of a program's own protocols. Each process calls this once, before it reads a
 /// config or a result.

@@ -1,11 +1,11 @@
 //! JSON Schemas of configs and results: `quorumbench schema`.
 
 use clap::{Args, ValueEnum};
-use quorumbench_harness::families::gossip::results::EpidemicLine;
-use quorumbench_harness::families::stores::results::ConvergenceResult;
-use quorumbench_harness::families::swim::results::DetectionLine;
+use quorumbench_config::spec::config_schema;
+use quorumbench_families::stores::results::ConvergenceResult;
+use quorumbench_gossip::gossip::results::EpidemicLine;
+use quorumbench_gossip::swim::results::DetectionLine;
 use quorumbench_harness::results::PointRecord;
-use quorumbench_harness::spec::config_schema;
 use schemars::generate::SchemaSettings;
 use schemars::{JsonSchema, Schema};
 use serde_json::Value as Json;

@@ -2,10 +2,18 @@
 
 use std::time::Duration;
 
+use quorumbench_config::bundled::BundledConfig;
+use quorumbench_config::bundled::SUBJECTS;
+use quorumbench_config::installed::Installed;
+use quorumbench_config::spec::checks::conflict::Conflict;
+use quorumbench_config::spec::figures::{FAMILY_KINDS, FAMILY_TABLES, ResultKind, Table};
+use quorumbench_config::spec::keys::FAMILY_KEYS;
+use quorumbench_config::spec::{
+    CONFLICTS, DESCRIBE, Describe, Key, NOTES, Point, ProtocolInfo, ProtocolName, SETTLING_TIMES, Spec,
+    TRIALS_OF_FAMILIES, Trials,
+};
 use serde_json::Value as Json;
 
-use crate::bundled::BundledConfig;
-use crate::bundled::SUBJECTS;
 use crate::check::witness::WitnessViolation;
 use crate::cluster::Measured;
 use crate::cluster::faults::running::SYSTEM_RUNNER;
@@ -15,17 +23,9 @@ use crate::cluster::nodes::replica::{COORDINATIONS, NewCoordination};
 use crate::cluster::{Builder, SystemRunner};
 use crate::diagnosis::doubts::FAMILY_WARNINGS;
 use crate::diagnosis::doubts::WarningKind;
-use crate::figures::{FAMILY_KINDS, FAMILY_TABLES, ResultKind, Table};
-use crate::installed::Installed;
 use crate::results::{PART_SCHEMAS, PartSchema};
 use crate::results::{PointRecord, PointWarning};
 use crate::runner::Runner;
-use crate::spec::checks::conflict::Conflict;
-use crate::spec::keys::FAMILY_KEYS;
-use crate::spec::{
-    CONFLICTS, DESCRIBE, Describe, Key, NOTES, Point, ProtocolInfo, ProtocolName, SETTLING_TIMES, Spec,
-    TRIALS_OF_FAMILIES, Trials,
-};
 
 static FAMILIES: Installed<&Family> = Installed::empty();
 

@@ -1,6 +1,6 @@
 //! Interface between the simulator and a protocol: getters for the checkers.
 
-use quorumbench_harness::spec::ReadsMode;
+use quorumbench_config::spec::ReadsMode;
 use quorumbench_protocols::{DeliveryKind, Feature, Frame, Head, NodeId, Payload, PeerSet, Protocol, Record, Slot};
 
 /// A protocol that the simulator can check. It shows its state in terms that all ordered protocols share.

@@ -3,7 +3,7 @@
 use std::process::ExitCode;
 use std::sync::{Mutex, PoisonError};
 
-use quorumbench_harness::spec::ProtocolName;
+use quorumbench_config::spec::ProtocolName;
 
 use super::cli::SimArgs;
 use super::families::{consensus, swim, tendermint};

@@ -8,12 +8,13 @@ use std::sync::Mutex;
 use std::time::{Duration, Instant};
 
 use clap::Args;
+use quorumbench_config::bundled;
+use quorumbench_config::spec::{Key, Point, ProtocolName, ReadsMode, Spec};
+use quorumbench_config::text::console::{exit, fail, note};
+use quorumbench_config::text::terminal::{harmless, line_width, wrap};
+use quorumbench_config::text::{program, set_option, shell_word, thousands};
 use quorumbench_harness::check::History;
-use quorumbench_harness::spec::{Key, Point, ProtocolName, ReadsMode, Spec};
-use quorumbench_harness::text::console::{exit, fail, note};
-use quorumbench_harness::text::terminal::{harmless, line_width, wrap};
-use quorumbench_harness::text::{program, set_option, shell_word, thousands};
-use quorumbench_harness::{bundled, host};
+use quorumbench_machines::host;
 use quorumbench_node::virtual_time::fault::SimFault;
 use quorumbench_protocols::Settings;
 
@@ -418,8 +419,9 @@ impl Progress {
 
 #[cfg(test)]
 mod tests {
-    use super::*;
     use clap::Parser;
+
+    use super::*;
 
     #[derive(Parser)]
     struct Typed {

@@ -7,7 +7,7 @@
 use std::ops::Range;
 use std::time::Duration;
 
-use quorumbench_harness::spec::{Keys, ReadsMode};
+use quorumbench_config::spec::{Keys, ReadsMode};
 use quorumbench_node::client::{self, Pace};
 use quorumbench_node::load::batch::{BatchHead, Commands};
 use quorumbench_node::load::keys::KeyChooser;

@@ -46,8 +46,9 @@ impl Clock {
 
 #[cfg(test)]
 mod tests {
-    use super::*;
     use quorumbench_protocols::Prng;
+
+    use super::*;
 
     #[test]
     fn deadlines_are_mapped_back() {

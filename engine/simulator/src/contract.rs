@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use quorumbench_harness::spec::Batch;
+use quorumbench_config::spec::Batch;
 use quorumbench_node::load::bundle;
 use quorumbench_protocols::{
     Config, Delivery, DeliveryKind, Feature, Frame, Head, Input, Lsn, NodeId, Outbox, Payload, PeerSet, Record,

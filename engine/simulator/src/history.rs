@@ -53,8 +53,9 @@ fn noted(operation: &SimOperation) -> history::Operation {
 
 #[cfg(test)]
 mod tests {
-    use super::*;
     use quorumbench_protocols::Nanos;
+
+    use super::*;
 
     fn operation(command: Command, invoked: u64, returned: Option<u64>) -> SimOperation {
         let (invoked, returned) = (Nanos(invoked), returned.map(Nanos));

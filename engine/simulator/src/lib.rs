@@ -23,9 +23,9 @@
 //! may leave torn) and virtual links. Its code is the real one.
 //!
 //! ```
-//! # mod quorumbench { pub use {quorumbench_harness::spec, quorumbench_simulator as sim}; }
+//! # mod quorumbench { pub use {quorumbench_config::spec, quorumbench_simulator as sim}; }
 //! use quorumbench_simulator::{ScenarioOverrides, protocols};
-//! use quorumbench_harness::spec::ProtocolName;
+//! use quorumbench_config::spec::ProtocolName;
 //!
 //! let outcome = protocols::run(ProtocolName::RAFT, 1, &ScenarioOverrides::default(), None).expect("raft is no baseline");
 //! assert_eq!(outcome.failure, None);
@@ -70,16 +70,15 @@ pub use client::{Command, SimClientOptions, SimOperation};
 pub use coverage::Coverage;
 pub use families::swim::properties as swim;
 pub(crate) use opaque::Opaque;
+pub use quorumbench_node::virtual_time::disk::DiskOptions;
+pub use quorumbench_node::virtual_time::fault::{Injected, PerFault, SimFault, Strength};
+pub use quorumbench_node::virtual_time::network::LinkOptions;
 pub(crate) use referee::Referee;
 pub use runner::{Failure, Print, SeedOutcome};
 pub use simulator::Simulator;
 pub use swarm::{Scenario, ScenarioOverrides, SimCluster};
 pub use trial::{lacks, try_out};
 pub use world::{PerMode, Stats, World};
-
-pub use quorumbench_node::virtual_time::disk::DiskOptions;
-pub use quorumbench_node::virtual_time::fault::{Injected, PerFault, SimFault, Strength};
-pub use quorumbench_node::virtual_time::network::LinkOptions;
 
 #[cfg(test)]
 #[ctor::ctor]

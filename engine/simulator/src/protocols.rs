@@ -1,6 +1,6 @@
 //! Simulation of a protocol by its name.
 
-use quorumbench_harness::spec::{ProtocolName, Spec};
+use quorumbench_config::spec::{ProtocolName, Spec};
 use quorumbench_protocols::Settings;
 
 use super::checked_protocol::Abilities;

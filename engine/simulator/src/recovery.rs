@@ -4,7 +4,7 @@
 //! This check runs a second world for that. Its links lose nothing, a batch takes several heartbeats on them, and the load
 //! takes less than half of their bandwidth. A follower is cut off for a while, and then the leader crashes with open slots.
 
-use quorumbench_harness::spec::ReadsMode;
+use quorumbench_config::spec::ReadsMode;
 use quorumbench_node::virtual_time::fault::SimFault;
 use quorumbench_protocols::{Feature, NodeId, PeerSet};
 

@@ -2,9 +2,9 @@
 
 use std::fmt::{self, Write as _};
 
-use quorumbench_harness::host;
-use quorumbench_harness::spec::ReadsMode;
-use quorumbench_harness::text::thousands;
+use quorumbench_config::spec::ReadsMode;
+use quorumbench_config::text::thousands;
+use quorumbench_machines::host;
 use quorumbench_node::virtual_time::fault::{Injected, SimFault};
 use quorumbench_protocols::quorum::Quorums;
 

@@ -4,6 +4,7 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicU64, Ordering};
 
+use quorumbench_harness::check::History;
 use quorumbench_node::virtual_time::fault::SimFault;
 use quorumbench_protocols::quorum::Quorums;
 use quorumbench_protocols::{Feature, Settings};
@@ -17,7 +18,6 @@ use super::swarm::{Scenario, ScenarioOverrides, SimCluster};
 pub use super::trace::Print;
 use super::variant::Variant;
 use super::world::{Stats, World};
-use quorumbench_harness::check::History;
 
 /// Outcome of a seed: of its first world, unless the one with groups or bursts has failed.
 #[derive(Clone, Debug, PartialEq, Eq)]

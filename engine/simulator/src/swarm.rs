@@ -3,7 +3,7 @@
 //! Each seed leaves most faults out (Groce et al., *Swarm Testing*, ISSTA 2012), because faults hide each other's bugs if
 //! all are enabled at once. Every choice has its own random stream, so that switching one fault off changes no other choice.
 
-use quorumbench_harness::spec::{Point, ReadsMode};
+use quorumbench_config::spec::{Point, ReadsMode};
 use quorumbench_node::relays::{LinkTimes, MIN_HEARTBEATS_PER_TIMEOUT, Routes, Topology};
 use quorumbench_node::virtual_time::disk::DiskOptions;
 use quorumbench_node::virtual_time::fault::{PerFault, SimFault, Strength};

@@ -1,8 +1,8 @@
 //! A short simulation without faults, which tells whether a protocol from elsewhere can be measured.
 
+use quorumbench_config::spec::{Point, ReadsMode};
+use quorumbench_config::text::console::note;
 use quorumbench_harness::family;
-use quorumbench_harness::spec::{Point, ReadsMode};
-use quorumbench_harness::text::console::note;
 use quorumbench_node::virtual_time::fault::SimFault;
 
 use super::checks::property;

@@ -6,7 +6,7 @@
 
 use std::fmt;
 
-use quorumbench_harness::spec::ReadsMode;
+use quorumbench_config::spec::ReadsMode;
 use quorumbench_node::virtual_time::fault::SimFault;
 use quorumbench_protocols::Prng;
 

@@ -4,7 +4,7 @@
 //! most one turn of one replica, after which every property is checked. Nothing here depends on hash order, threads, a real
 //! clock or the machine's floating-point arithmetic, so a seed gives the same world on every machine.
 
-use quorumbench_harness::spec::ReadsMode;
+use quorumbench_config::spec::ReadsMode;
 use quorumbench_node::load::batch::BatchHead;
 use quorumbench_node::load::request::Request;
 use quorumbench_node::relays::Envelope;

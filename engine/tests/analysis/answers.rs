@@ -1,16 +1,15 @@
 //! Answers in virtual time: the terminal, the report and `--json` agree, and none of them misleads.
 
-use crate::support;
-
 use std::fs;
 
-use quorumbench_harness::bundled::CONFIGS;
-use quorumbench_harness::spec::Spec;
+use quorumbench_config::bundled::CONFIGS;
+use quorumbench_config::spec::Spec;
 use serde_json::{Value as Json, json};
 use support::desk::{Desk, fails};
 use support::reported::answer_of;
 use support::{edit_points, set_arguments};
 
+use crate::support;
 use crate::support::simulated_run::{CLOSED, CLUSTER, FOLLOWERS_DIE, LEADER_DIES, OPEN, SimulatedRun};
 
 #[test]

@@ -1,8 +1,6 @@
 //! Exports of a run in other tools' formats, checked against those tools' documentation. `export_consumers.rs` runs the tools
 //! themselves.
 
-use crate::support;
-
 use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -14,6 +12,8 @@ use quorumbench_protocols::Prng;
 use serde_json::Value as Json;
 use support::desk::{Desk, end, fails, one_server};
 use support::{edit_manifest, points_on_disk, tries};
+
+use crate::support;
 
 /// Two points with two repetitions each, in virtual time, so that the results are the same on every machine.
 const CONFIG: &str = "name = 'a-name'

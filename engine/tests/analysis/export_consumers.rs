@@ -1,13 +1,13 @@
 //! Tests exports with the tools they are made for. `scripts/consumers.sh` installs them first: `HdrHistogram`'s reader,
 //! Prometheus' parser, Apache Otava, pandas, a validator of JSON Schemas, and `promtool`.
 
-use crate::support;
-
 use std::path::Path;
 use std::process::Command;
 
 use support::desk::Desk;
 use support::{edit_manifest, edit_points};
+
+use crate::support;
 
 const CONFIG: &str = "name = 'consumed'
 [cluster]

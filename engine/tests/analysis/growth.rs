@@ -2,8 +2,6 @@
 //!
 //! Each test runs itself under Callgrind, whose count of instructions does not depend on the machine's speed.
 
-use crate::support;
-
 use std::hint::black_box;
 use std::path::Path;
 use std::process::Command;
@@ -20,6 +18,8 @@ use quorumbench_testing::or_skip;
 use serde_json::{Value as Json, json};
 use support::{run_spec, spec};
 use tempfile::TempDir;
+
+use crate::support;
 
 /// The largest accepted factor for ten times the points. Sorting them takes 16 times as long.
 const MAX_GROWTH: f64 = 16.0;

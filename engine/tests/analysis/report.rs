@@ -1,12 +1,9 @@
 //! Reports: every figure matches the stored points, the page loads nothing else, and names are never interpreted as code.
 
-use crate::support;
-
 use std::fs;
 use std::path::Path;
 use std::process::Output;
 
-use crate::support::desk::{all_text, program};
 use quorumbench_analysis::report::Report;
 use quorumbench_analysis::report::document::{Chart, ChartGroup, LegendEntry, Section};
 use serde_json::{Value as Json, json};
@@ -14,6 +11,9 @@ use support::reported::{
     failover, fanouts, gossip, hostile_name, inside, lines, loops, make_hostile, reconciliation, report, sweep,
 };
 use support::{edit_manifest, edit_points};
+
+use crate::support;
+use crate::support::desk::{all_text, program};
 
 mod charts;
 

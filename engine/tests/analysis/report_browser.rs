@@ -1,8 +1,6 @@
 //! Reports in a real browser, Debian's `chromium` (`apt-get install chromium`): charts are drawn, controls work, and the
 //! page loads nothing else.
 
-use crate::support;
-
 use std::cell::RefCell;
 use std::path::Path;
 use std::thread;
@@ -14,6 +12,8 @@ use serde_json::{Value as Json, json};
 use support::Ran;
 use support::browser::Tab;
 use support::reported::{failover, fanouts, gossip, hostile_name, lines, make_hostile, reconciliation, report, sweep};
+
+use crate::support;
 
 mod tools;
 

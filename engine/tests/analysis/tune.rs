@@ -1,7 +1,5 @@
 //! The search for settings, tested with synthetic systems, virtual clusters and epidemics whose optimum is known.
 
-use crate::support;
-
 use std::cell::Cell;
 use std::convert::Infallible;
 use std::fs;
@@ -19,6 +17,8 @@ use quorumbench_testing::wait_until;
 use rustix::process::{Pid, Signal, WaitOptions, waitpid};
 use serde_json::Value as Json;
 use support::desk::{Desk, Said, end, fails, pipe_with_room, signal, whole};
+
+use crate::support;
 
 /// A queue whose capacity grows with the batch and the window, and whose delay grows with the batch. Under an SLO, neither
 /// the smallest nor the largest batch is the best.

@@ -1,12 +1,12 @@
 //! A cluster that answers nothing has no percentiles in any output, and compares as worse than any cluster that answers.
 
-use crate::support;
-
 use std::fs;
 use std::path::Path;
 
 use serde_json::{Value as Json, json};
 use support::desk::{Desk, Said};
+
+use crate::support;
 
 const CONFIG: &str = "name = 'dead'
 cluster = { protocol = 'raft', transport = 'sim' }

@@ -1,16 +1,16 @@
 //! Every warning appears when its cause is present, and not otherwise.
 
-use crate::support;
-
+use quorumbench_config::spec::Point;
 use quorumbench_harness::cluster::{Effort, Event, EventKind, Measured, PacketsReport, Usage};
 use quorumbench_harness::diagnosis::doubts::Repetition;
-use quorumbench_harness::host::Interference;
 use quorumbench_harness::results::PointWarning;
-use quorumbench_harness::spec::Point;
+use quorumbench_machines::host::Interference;
 use quorumbench_node::measure::{INTERVAL_NS, Interval, Recording, Tally, histogram};
 use quorumbench_node::replica::node::NodeStats;
 use quorumbench_protocols::NodeId;
 use support::{measure, spec};
+
+use crate::support;
 
 const SECONDS: u64 = 6;
 const PER_SECOND: u64 = 60_000;

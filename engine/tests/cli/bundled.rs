@@ -1,11 +1,11 @@
 //! The bundled configs, run by name from any folder, without a copy of the repository.
 
-use crate::support;
-
 use std::fs;
 
 use support::desk::{Desk, PROGRAM, fails};
 use support::manifest;
+
+use crate::support;
 
 /// Settings that make any config's run short and independent of the machine.
 const SHORT: [&str; 8] =

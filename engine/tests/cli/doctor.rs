@@ -1,19 +1,19 @@
 //! The doctor, on simulated machines with one fault each, on this machine, and during a run.
 
-use crate::support;
-
 use std::fs;
 use std::os::unix::fs::symlink;
 use std::path::Path;
 use std::time::Duration;
 
-use quorumbench_harness::host::doctor::{Counts, DOCTOR_SCHEMA, Deltas, Finding, Severity, Touches, examine};
-use quorumbench_harness::host::{Root, Tuning};
 use quorumbench_harness::results::StoredRun;
+use quorumbench_machines::host::doctor::{Counts, DOCTOR_SCHEMA, Deltas, Finding, Severity, Touches, examine};
+use quorumbench_machines::host::{Root, Tuning};
 use serde_json::Value as Json;
 use support::desk::{Desk, whole};
 use support::manifest;
 use tempfile::TempDir;
+
+use crate::support;
 
 /// The files of a machine without faults.
 const GOOD: &[(&str, &str)] = &[

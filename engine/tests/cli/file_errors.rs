@@ -1,7 +1,5 @@
 //! Files that are too large, or may not be read, are named at once.
 
-use crate::support;
-
 use std::fs::{self, File, Permissions};
 use std::os::unix::fs::{PermissionsExt as _, chown, symlink};
 use std::os::unix::process::CommandExt as _;
@@ -10,6 +8,8 @@ use std::path::Path;
 use rustix::process::getuid;
 use support::desk::{Desk, Said, fails};
 use support::{edit_manifest, edit_points};
+
+use crate::support;
 
 const CONFIG: &str =
     "name = 'x'\ncluster = { protocol = 'echo', transport = 'sim' }\nrun = { warmup = '1ms', duration = '10ms' }\n";

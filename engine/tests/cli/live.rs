@@ -1,7 +1,5 @@
 //! Live figures during a run: counted by its clients, and served over HTTP.
 
-use crate::support;
-
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::{SocketAddr, TcpStream};
 use std::process::{Child, ChildStderr};
@@ -15,6 +13,8 @@ use quorumbench_testing::wait_until;
 use rustix::process::Signal;
 use support::desk::{Desk, ENDLESS, MANY_POINTS, PATIENCE, Said, end, fails, one_server, signal};
 use support::spec;
+
+use crate::support;
 
 /// Measures one server with live counters.
 fn watched(

@@ -1,7 +1,5 @@
 //! The command line: output, streams and exit codes.
 
-use crate::support;
-
 use std::ffi::OsStr;
 use std::fs::{self, File};
 use std::io::PipeWriter;
@@ -10,13 +8,15 @@ use std::os::unix::ffi::OsStrExt;
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
 
-use quorumbench_harness::bundled::{BundledConfig, CONFIGS};
+use quorumbench_config::bundled::{BundledConfig, CONFIGS};
 use quorumbench_testing::skip;
 use rustix::process::Signal;
 use serde_json::Value as Json;
 use support::alive::wait_until;
 use support::desk::{Desk, MANY_POINTS, PROGRAM, Said, end, fails, one_server, pipe_with_room, signal, whole};
 use support::{manifest, points_on_disk};
+
+use crate::support;
 
 fn five_points() -> String {
     one_server("five", &[1000, 1100, 1200, 1300, 1400])

@@ -4,7 +4,7 @@ use std::fs;
 use std::os::unix::fs::symlink;
 use std::path::Path;
 
-use quorumbench_harness::host::scratch;
+use quorumbench_machines::host::scratch;
 use quorumbench_testing::wait_until;
 use rustix::process::Signal;
 

@@ -1,7 +1,5 @@
 //! Runs that ended before all points were measured: the stored results, and how to resume.
 
-use crate::support;
-
 use std::fs;
 use std::path::Path;
 
@@ -9,6 +7,8 @@ use rustix::process::Signal;
 use serde_json::json;
 use support::desk::{Desk, MANY_POINTS, Said, end, fails, one_server, signal, whole};
 use support::{edit_manifest, manifest, points_on_disk};
+
+use crate::support;
 
 /// Six runs in virtual time, with the same results every time.
 const VIRTUAL: &str = "name = 'virtual'

@@ -3,8 +3,8 @@
 use std::fs;
 use std::process::Command;
 
-use quorumbench_harness::bundled::CONFIGS;
-use quorumbench_harness::spec::Spec;
+use quorumbench_config::bundled::CONFIGS;
+use quorumbench_config::spec::Spec;
 
 use crate::support::desk::{Desk, Said, fails};
 use crate::support::repository::root;

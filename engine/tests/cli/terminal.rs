@@ -1,7 +1,5 @@
 //! Runs at a terminal, with the progress bar or the full screen.
 
-use crate::support;
-
 use std::fs::File;
 use std::io::Read;
 #[cfg(feature = "tui")]
@@ -20,6 +18,8 @@ use rustix::termios::{LocalModes, Winsize, tcgetattr, tcsetwinsize};
 #[cfg(feature = "tui")]
 use support::desk::MANY_POINTS;
 use support::desk::{Desk, PATIENCE, one_server, signal};
+
+use crate::support;
 
 /// A pseudo-terminal whose other end the test controls.
 struct Terminal {

@@ -1,7 +1,5 @@
 //! The first command of the README works for every user, and in containers with restrictions.
 
-use crate::support;
-
 use std::env::consts::ARCH;
 use std::fs;
 use std::os::unix::fs::chown;
@@ -22,6 +20,8 @@ use seccompiler::{
 use serde_json::Value as Json;
 use support::desk::{Desk, PROGRAM, Said, fails, whole};
 use support::{NOBODY, PATIENT, manifest, points_on_disk, reported, set_arguments};
+
+use crate::support;
 
 const GOSSIP: &str = "name = 'gossip'\ncluster = { protocol = 'gossip', nodes = 10 }\n\
                       gossip = { style = 'rumor', interval = '10ms', trials = 2 }\n";

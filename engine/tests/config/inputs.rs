@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use quorumbench_harness::spec::Spec;
+use quorumbench_config::spec::Spec;
 
 #[test]
 fn an_override_replaces_an_invalid_value_of_the_file() {

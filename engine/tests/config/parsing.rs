@@ -5,7 +5,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use quorumbench_harness::spec::{
+use quorumbench_config::spec::{
     Arrival, Fault, FaultKind, Keys, MachineName, Point, ProtocolName, ReadsMode, Spec, Target, Wait, question,
 };
 use quorumbench_protocols::Prng;

@@ -1,14 +1,14 @@
 //! The schemas in the repository match those that the program prints, and describe configs and results correctly.
 
-use crate::support;
-
 use std::fs;
 use std::path::{Path, PathBuf};
 
 use quorumbench_cli::schema::Document;
-use quorumbench_harness::spec::Spec;
+use quorumbench_config::spec::Spec;
 use serde_json::Value as Json;
 use support::desk::Desk;
+
+use crate::support;
 
 fn folder() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("../schemas")

@@ -6,7 +6,7 @@ use std::fmt::Write as _;
 use std::fs;
 use std::path::Path;
 
-use quorumbench_harness::spec::{Key, Kind, Spec, SpecError};
+use quorumbench_config::spec::{Key, Kind, Spec, SpecError};
 
 /// A case in the file: `=== title`, the config, `--- set` for each override, `--- error`, and the message.
 #[derive(Debug, Default)]

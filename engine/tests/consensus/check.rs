@@ -1,16 +1,16 @@
 //! `run --check`, mostly on real threads. Correct runs pass, even with faults of the leader; the same runs fail once their
 //! traces are changed.
 
-use crate::support;
-
 use std::time::Duration;
 
-use crate::support::desk::program;
+use quorumbench_config::spec::MachineName;
 use quorumbench_harness::check::witness::{Asked, Trace};
 use quorumbench_harness::cluster::{EventKind, Fault, FaultKind, Measured};
-use quorumbench_harness::spec::MachineName;
 use support::checked::{CONFIG, NULL, checked};
 use support::{PATIENT, points_on_disk, set_arguments};
+
+use crate::support;
+use crate::support::desk::program;
 
 fn leader_dies(transport: &str, more: &[&str]) -> (Measured, Trace) {
     let fault = Fault::new(Duration::ZERO, FaultKind::Kill).lasting(Duration::from_millis(1));

@@ -1,11 +1,9 @@
 //! The client with real nodes in virtual time: its messages, their receivers and times, and its measurements.
 #![expect(clippy::disallowed_types, reason = "the tests play whole clusters, and name what they are made of")]
 
-use crate::support;
-
 use std::time::Duration;
 
-use quorumbench_harness::spec::Keys;
+use quorumbench_config::spec::Keys;
 use quorumbench_node::client::{Client, ClientOptions, Pace};
 use quorumbench_node::load::batch::BatchHead;
 use quorumbench_node::load::request::Request;
@@ -16,6 +14,8 @@ use quorumbench_protocols::baselines::Echo;
 use quorumbench_protocols::raft::Raft;
 use quorumbench_protocols::{Frame, Head, Nanos, NodeId, Payload, Protocol, ReadMode, Recipients, Slot};
 use support::network::{MS, Network, SECOND, options};
+
+use crate::support;
 
 const CLOSED: Pace = Pace::Closed { outstanding: 12 };
 

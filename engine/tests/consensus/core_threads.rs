@@ -1,19 +1,19 @@
 //! The threads of nodes: one for each, or one for each core. The unit tests of `cluster/core_thread.rs` check how the CPU time
 //! of a shared thread is divided.
 
-use crate::support;
-
 use std::path::Path;
 use std::sync::atomic::AtomicBool;
 use std::thread;
 
 use quorumbench_cli::run::{self, Experiment, NoObserver};
+use quorumbench_config::spec::Spec;
 use quorumbench_harness::results::PointRecord;
-use quorumbench_harness::spec::Spec;
 use rustix::thread::{CpuSet, sched_getaffinity, sched_setaffinity};
 use serde_json::Value as Json;
 use support::desk::{Desk, Said};
 use support::{spec_with, uring_works};
+
+use crate::support;
 
 const CONFIG: &str = "name = 'shared'
     cluster = { protocol = 'raft', transport = 'mem', threads = 'shared', election_timeout = '10m' }

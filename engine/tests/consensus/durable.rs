@@ -1,17 +1,17 @@
 //! Real runs with logs on a disk: replicas recover from them, and errors are reported.
 
-use crate::support;
-
 use std::fs;
 use std::path::Path;
 use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
+use quorumbench_config::spec::{Point, Spec};
 use quorumbench_harness::check::witness::{Claim, Trace};
 use quorumbench_harness::cluster::{self, EventKind, Extras, Fault, FaultKind, Measured, Target};
-use quorumbench_harness::spec::{Point, Spec};
 use support::desk::PROGRAM;
 use support::uring_works;
+
+use crate::support;
 
 /// Returns a point with its logs in `folder`, under a light closed loop.
 fn point(folder: &Path, overrides: &[&str]) -> (Spec, Point) {

@@ -2,8 +2,6 @@
 //!
 //! The tests do not depend on the machine's speed: each point ends on its answers.
 
-use crate::support;
-
 use std::collections::BTreeMap;
 use std::net::TcpListener;
 use std::path::Path;
@@ -12,11 +10,13 @@ use std::time::Duration;
 
 use hdrhistogram::serialization::interval_log::{IntervalLogIterator, LogEntry};
 use quorumbench_analysis::answer::Answer;
+use quorumbench_config::spec::Spec;
 use quorumbench_harness::cluster::{self, EventKind, Extras, Fault, FaultKind, Measured};
 use quorumbench_harness::results::{Percentiles, PointRecord, decode_histogram};
-use quorumbench_harness::spec::Spec;
 use support::alive::wait_until;
 use support::{manifest, measure, points_on_disk, run_spec, spec, uring_works};
+
+use crate::support;
 
 /// Runs every protocol with both state machines. With `kv`, half of the commands are reads.
 fn everything(transport: &str) -> Spec {
@@ -49,7 +49,7 @@ fn every_protocol(transport: &str) {
     let points = points_on_disk(&ran.finished.dir);
     assert_eq!(points.len(), 6);
     support::assert_stored(&ran.finished);
-    let planned: Vec<_> = spec.points().iter().map(quorumbench_harness::spec::Point::axes).collect();
+    let planned: Vec<_> = spec.points().iter().map(quorumbench_config::spec::Point::axes).collect();
     for point in &points {
         point_is_whole(point);
         assert!(planned.contains(&point.axes), "the full coordinates, and no others: {:?}", point.axes);

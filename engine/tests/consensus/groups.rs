@@ -1,18 +1,18 @@
 //! Many consensus groups on the same nodes: each group is complete and loses nothing acknowledged, although they share
 //! transports and logs.
 
-use crate::support;
-
 use std::path::Path;
 use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
 use quorumbench_cli::run::{self, Experiment};
+use quorumbench_config::spec::{ProtocolName, Spec};
 use quorumbench_harness::check::witness::{Claim, Trace};
 use quorumbench_harness::cluster::{self, EventKind, Fault, FaultKind, Measured, Target};
-use quorumbench_harness::spec::{ProtocolName, Spec};
 use support::desk::{Desk, PROGRAM};
 use support::{PATIENT, points_on_disk, uring_works};
+
+use crate::support;
 
 const GROUPS: u32 = 8;
 

@@ -1,7 +1,8 @@
 //! A replica that is behind at the end of a point fails it only if the replica is slow.
 
-use crate::support::{run_spec, spec};
 use quorumbench_harness::results::PointWarning;
+
+use crate::support::{run_spec, spec};
 
 const LOSSY: &str = "cluster.election_timeout = '1s'\ncluster.heartbeat = '100ms'
     network = { delay = '25ms', client_delay = '1ms', loss = 0.01 }

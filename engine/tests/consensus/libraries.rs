@@ -1,6 +1,6 @@
 //! The limits of consensus libraries, and builds that lack them.
 
-use quorumbench_harness::spec::Spec;
+use quorumbench_config::spec::Spec;
 
 use crate::support::desk::Desk;
 use crate::support::reported::lines;

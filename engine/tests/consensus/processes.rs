@@ -1,8 +1,6 @@
 //! Replicas and clients in separate processes: the results are the same as with threads, and no process remains, whichever
 //! one dies.
 
-use crate::support;
-
 use std::collections::BTreeSet;
 use std::ffi::OsStr;
 use std::fs;
@@ -17,7 +15,7 @@ use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
 use quorumbench_harness::cluster::{self, DriveError, EventKind, Extras, Fault, FaultKind, Measured, Target};
-use quorumbench_harness::remote::{self, Connected, HostList};
+use quorumbench_machines::remote::{self, Connected, HostList};
 use quorumbench_protocols::NodeId;
 use rustix::process::{Pid, Signal, kill_process, kill_process_group};
 use serde_json::Value as Json;
@@ -25,6 +23,8 @@ use support::alive::{children, is_alive, stopped_children, wait_until};
 use support::checked::checked;
 use support::desk::{Desk, ENDLESS, PROGRAM, Said, end, fails, signal, whole};
 use support::{manifest, points_on_disk, set_arguments, uring_works};
+
+use crate::support;
 
 const CONFIG: &str = "name = 'processes'
 [cluster]
@@ -61,7 +61,7 @@ fn placed() -> &'static str {
         return "placement=processes";
     }
     // Hosts must run the same commit, and the library may have been built at an earlier one than the program.
-    quorumbench_harness::host::set_commit(quorumbench_commit::commit!());
+    quorumbench_machines::host::set_commit(quorumbench_commit::commit!());
     let list = HostList::parse(hosts()[1]).expect("a list");
     CONNECTED.get_or_init(|| remote::connect(&list).expect("they are here"));
     "placement=hosts"

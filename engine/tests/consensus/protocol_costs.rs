@@ -1,19 +1,19 @@
 //! The cost of each protocol in virtual time, compared with the formulas of its papers. The tables in `docs/protocols/consensus.md`
 //! are written by these tests; run with `UPDATE=1` to write them.
 
-use crate::support;
-
 use std::fmt::Write as _;
 use std::path::Path;
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
+use quorumbench_config::spec::{Batch, ProtocolName, Spec};
 use quorumbench_harness::check::witness::Asked;
 use quorumbench_harness::cluster::{Fault, FaultKind};
 use quorumbench_harness::results::PointRecord;
-use quorumbench_harness::spec::{Batch, ProtocolName, Spec};
 use quorumbench_protocols::Head;
 use support::{run_spec, spec};
+
+use crate::support;
 
 /// The cost of a protocol with n replicas, according to its papers.
 struct Arithmetic {

@@ -1,14 +1,14 @@
 //! Reads through the log and without it, on real threads and in virtual time. Every mode works and passes the checks, and
 //! the checks detect errors.
 
-use crate::support;
-
 use std::time::Duration;
 
+use quorumbench_config::spec::{MachineName, ReadsMode};
 use quorumbench_harness::check::witness::{Served, Trace};
 use quorumbench_harness::cluster::{Fault, FaultKind, Target};
-use quorumbench_harness::spec::{MachineName, ReadsMode};
 use support::{points_on_disk, run_spec};
+
+use crate::support;
 
 const MEM: &[&str] = &["transport=mem", "until_answered=1000"];
 const TCP: &[&str] = &["transport=tokio-tcp", "until_answered=1000"];

@@ -1,15 +1,15 @@
 //! Any node answers: reads at followers, learners, and followers that forward commands.
 
-use crate::support;
-
 use std::time::Duration;
 
+use quorumbench_config::spec::{ProtocolName, ReadsMode};
 use quorumbench_harness::cluster::{Fault, FaultKind, Measured, Target};
-use quorumbench_harness::spec::{ProtocolName, ReadsMode};
 use quorumbench_simulator::{Scenario, ScenarioOverrides, protocols};
 use support::checked::checked;
 use support::desk::{Desk, fails};
 use support::story::Story;
+
+use crate::support;
 
 const PROTOCOLS: [&str; 2] = ["protocol=raft", "protocol=multipaxos"];
 

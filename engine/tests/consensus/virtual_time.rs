@@ -3,9 +3,9 @@
 use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
+use quorumbench_config::spec::Spec;
 use quorumbench_harness::cluster::{self, Event, EventKind, Extras, Fault, FaultKind, Measured};
 use quorumbench_harness::results::PointRecord;
-use quorumbench_harness::spec::Spec;
 
 use crate::support;
 

@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use quorumbench_harness::spec::Spec;
+use quorumbench_config::spec::Spec;
 use serde_json::Value as Json;
 
 use crate::support::desk::{Desk, fails, whole};

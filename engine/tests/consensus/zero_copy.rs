@@ -1,8 +1,6 @@
 //! Payloads are not copied: the followers' logs hold the client's bytes at the same address.
 #![expect(clippy::disallowed_types, reason = "the test looks into a follower's log")]
 
-use crate::support;
-
 use std::time::Duration;
 
 use quorumbench_node::client::{Client, ClientOptions, Pace};
@@ -14,6 +12,8 @@ use quorumbench_protocols::raft::Raft;
 use quorumbench_protocols::{Config, DeliveryKind, Nanos, NodeId, Payload, Protocol, Slot};
 use quorumbench_transports::mem::{self, Mem};
 use quorumbench_transports::{Clock, Options, Transport};
+
+use crate::support;
 
 const REPLICAS: usize = 3;
 

@@ -1,7 +1,7 @@
 //! Faults of links, regions and load, and faults as axes, in virtual time.
 
+use quorumbench_config::spec::{FaultKind, Spec};
 use quorumbench_harness::results::PointRecord;
-use quorumbench_harness::spec::{FaultKind, Spec};
 
 use crate::support::story::Story;
 

@@ -4,15 +4,15 @@
 //! Each start and end of a fault waits for answers, so what happens does not depend on the machine. The tests in virtual time
 //! check the figures.
 
-use crate::support;
-
 use std::path::Path;
 use std::sync::atomic::AtomicBool;
 
 use quorumbench_cli::run::{self, Experiment};
+use quorumbench_config::spec::Spec;
 use quorumbench_harness::results::{FaultLine, PointRecord};
-use quorumbench_harness::spec::Spec;
 use support::{manifest, points_on_disk, uring_works};
+
+use crate::support;
 
 const MS: u64 = 1_000_000;
 

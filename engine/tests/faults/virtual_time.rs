@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
+use quorumbench_config::spec::Spec;
 use quorumbench_harness::cluster::{EventKind, Fault, FaultKind, FaultReport, Measured, Target};
 use quorumbench_harness::diagnosis::doubts::Repetition;
-use quorumbench_harness::spec::Spec;
 
 /// One command per millisecond, each in its own slot, and a delay of a millisecond between replicas. Nothing else takes
 /// time.

@@ -4,11 +4,11 @@
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::thread;
 
-use quorumbench_harness::families::gossip::epidemic::VirtualTime;
-use quorumbench_harness::families::gossip::population::{EpidemicTrial, Population};
-use quorumbench_harness::families::gossip::results::EpidemicLine;
-use quorumbench_harness::families::gossip::settings::{Gossip, PartnerChoice};
-use quorumbench_harness::spec::Spec;
+use quorumbench_config::spec::Spec;
+use quorumbench_gossip::gossip::epidemic::VirtualTime;
+use quorumbench_gossip::gossip::population::{EpidemicTrial, Population};
+use quorumbench_gossip::gossip::results::EpidemicLine;
+use quorumbench_gossip::gossip::settings::{Gossip, PartnerChoice};
 use quorumbench_protocols::Prng;
 
 use crate::support;

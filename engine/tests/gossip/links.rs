@@ -1,17 +1,17 @@
 //! Gossip over emulated links: no frame arrives early, the share of lost frames is as configured, and a trial waits for
 //! frames in flight.
 //!
-//! Only minimum times are checked, because a busy machine may add any delay. `engine/harness/src/families/gossip/hosts/tests.rs` checks
+//! Only minimum times are checked, because a busy machine may add any delay. `engine/gossip/src/gossip/hosts/tests.rs` checks
 //! exact times on a test clock.
-
-use crate::support;
 
 use std::sync::atomic::AtomicBool;
 
-use quorumbench_harness::families::gossip::hosts;
-use quorumbench_harness::families::gossip::results::{Epidemic, EpidemicLine};
+use quorumbench_gossip::gossip::hosts;
+use quorumbench_gossip::gossip::results::{Epidemic, EpidemicLine};
 use quorumbench_harness::results::{NodeLinks, Percentiles, Real, decode_histogram};
 use support::{run_spec, spec, uring_works};
+
+use crate::support;
 
 fn text(cluster: &str, network: &str, gossip: &str) -> String {
     format!(

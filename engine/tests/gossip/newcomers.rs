@@ -1,11 +1,11 @@
 //! Rumors for news and anti-entropy for newcomers (Demers et al. 1987, section 1.5), and digests as traffic.
 
-use crate::support;
-
-use quorumbench_harness::families::gossip::results::{Epidemic, EpidemicLine};
-use quorumbench_harness::spec::{Spec, SpecError};
+use quorumbench_config::spec::{Spec, SpecError};
+use quorumbench_gossip::gossip::results::{Epidemic, EpidemicLine};
 use support::desk::Desk;
 use support::reported::answer_of;
+
+use crate::support;
 
 /// Parses overrides that are separated by spaces.
 fn spec(settings: &str) -> Result<Spec, SpecError> {

@@ -1,17 +1,17 @@
 //! Epidemics over a population: the tables of the paper, theory, cases computed by hand, and invariants.
 
-use crate::support;
-
 use std::sync::atomic::AtomicBool;
 
-use crate::support::desk::program;
-use quorumbench_harness::families::gossip::population::{EpidemicTrial, Population, TrialProgress, epidemic};
-use quorumbench_harness::families::gossip::results::{EPIDEMIC_SCHEMA, Epidemic, EpidemicLine};
-use quorumbench_harness::families::gossip::settings::Gossip;
+use quorumbench_config::spec::{Point, Spec};
+use quorumbench_gossip::gossip::population::{EpidemicTrial, Population, TrialProgress, epidemic};
+use quorumbench_gossip::gossip::results::{EPIDEMIC_SCHEMA, Epidemic, EpidemicLine};
+use quorumbench_gossip::gossip::settings::Gossip;
 use quorumbench_harness::results::Spread;
-use quorumbench_harness::spec::{Point, Spec};
 use quorumbench_protocols::Prng;
 use support::{manifest, run_spec, spec};
+
+use crate::support;
+use crate::support::desk::program;
 
 /// Returns a config of gossip experiments.
 fn points(nodes: &str, gossip: &str) -> Spec {

@@ -1,20 +1,20 @@
 //! Gossip on real transports: every node is reached, every style ends, and runs can be stopped.
 //!
-//! A stall may add any number of rounds, so `engine/harness/src/families/gossip/hosts/tests.rs` counts them on a test clock.
-
-use crate::support;
+//! A stall may add any number of rounds, so `engine/gossip/src/gossip/hosts/tests.rs` counts them on a test clock.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;
 
+use quorumbench_config::spec::{Point, Value};
+use quorumbench_gossip::gossip::hosts;
+use quorumbench_gossip::gossip::keys::INTERVAL;
+use quorumbench_gossip::gossip::results::{Epidemic, EpidemicLine};
 use quorumbench_harness::cluster::DriveError;
-use quorumbench_harness::families::gossip::hosts;
-use quorumbench_harness::families::gossip::keys::INTERVAL;
-use quorumbench_harness::families::gossip::results::{Epidemic, EpidemicLine};
 use quorumbench_harness::results::Real;
-use quorumbench_harness::spec::{Point, Value};
 use quorumbench_testing::{PATIENCE, wait_until};
 use support::{run_spec, spec};
+
+use crate::support;
 
 fn point(cluster: &str, gossip: &str) -> Point {
     let text = format!("cluster = {{ protocol = 'gossip', {cluster} }}\ngossip = {{ {gossip} }}");

@@ -1,17 +1,17 @@
 //! Failure detection: the figures that SWIM's authors derive, in virtual time, and the way of its results through the program.
 
-use crate::support;
-
 use std::fs;
 
-use quorumbench_harness::families::gossip::settings::Gossip;
-use quorumbench_harness::families::stores::settings::Replication;
-use quorumbench_harness::families::swim::results::{Detection, DetectionLine};
-use quorumbench_harness::families::swim::settings::Swim;
-use quorumbench_harness::spec::Spec;
+use quorumbench_config::spec::Spec;
+use quorumbench_families::stores::settings::Replication;
+use quorumbench_gossip::gossip::settings::Gossip;
+use quorumbench_gossip::swim::results::{Detection, DetectionLine};
+use quorumbench_gossip::swim::settings::Swim;
 use serde_json::{Value as Json, json};
 use support::desk::{Desk, fails};
 use support::reported::{inside, lines};
+
+use crate::support;
 
 const CONFIG: &str =
     "name = 'x'\ncluster = { protocol = 'swim', transport = 'sim', nodes = 30 }\nswim = { trials = 3 }";
@@ -241,7 +241,7 @@ fn a_trial_that_ends_too_early_has_a_warning_and_no_time() {
     assert!(result.warnings[0].to_string().starts_with("unfinished: 3 of 3"), "{:?}", result.warnings);
 }
 
-/// A stall may use up all periods of a trial, so `engine/harness/src/families/swim/hosts/tests.rs` checks that nodes answer and detect crashes.
+/// A stall may use up all periods of a trial, so `engine/gossip/src/swim/hosts/tests.rs` checks that nodes answer and detect crashes.
 #[test]
 #[ignore = "long"]
 fn over_real_transports_no_frame_is_malformed() {

@@ -1,13 +1,13 @@
 //! Runs over several hosts that are all this machine.
 
-use crate::support;
-
 use std::io::Read as _;
 
 use quorumbench_testing::wait_until;
 use rustix::process::Signal;
 use support::desk::{Desk, PROGRAM, Said, end, fails, pipe_with_room, signal, whole};
 use support::{edit_manifest, manifest};
+
+use crate::support;
 
 mod over_ssh;
 mod places;

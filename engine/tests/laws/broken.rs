@@ -6,7 +6,7 @@ use std::io::Write as _;
 use std::path::{Path, PathBuf};
 use std::{env, fmt};
 
-use quorumbench_harness::text::console::exit::{FAILED, INVALID, USAGE};
+use quorumbench_config::text::console::exit::{FAILED, INVALID, USAGE};
 use serde_json::Value as Json;
 
 use crate::support::desk::{Desk, Said};

@@ -1,7 +1,7 @@
 //! The law of quiet, for the bundled configs.
 
-use quorumbench_harness::bundled::CONFIGS;
-use quorumbench_harness::spec::{Emulation, Spec};
+use quorumbench_config::bundled::CONFIGS;
+use quorumbench_config::spec::{Emulation, Spec};
 use serde_json::Value as Json;
 
 use super::run::{failing_warning, warning};
@@ -17,7 +17,7 @@ fn no_bundled_config_raises_a_failing_warning_that_it_does_not_provoke() {
         let Ok(spec) = Spec::parse(config.text, config.name(), &[]) else { continue };
         let points = spec.points();
         let has_links =
-            |point: &quorumbench_harness::spec::Point| point.is_virtual() || point.network.emulation != Emulation::None;
+            |point: &quorumbench_config::spec::Point| point.is_virtual() || point.network.emulation != Emulation::None;
         if !points.iter().all(|point| point.has_load() && has_links(point)) {
             continue;
         }

@@ -2,7 +2,7 @@
 
 use std::fmt::Write as _;
 
-use quorumbench_harness::spec::{Key, Kind, Spec};
+use quorumbench_config::spec::{Key, Kind, Spec};
 use quorumbench_node::settings::units::size_bytes;
 use quorumbench_protocols::Prng;
 

@@ -1,6 +1,6 @@
 //! The laws after a fault: the cluster recovers, and all protocols take about as long.
 
-use quorumbench_harness::spec::Point;
+use quorumbench_config::spec::Point;
 use serde_json::Value as Json;
 
 use super::case::{Case, FAULT_AT_S, PROTOCOLS};

@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
+use quorumbench_config::spec::{Point, Spec};
 use quorumbench_harness::diagnosis::doubts::{WarningSeverity, warning_kinds};
-use quorumbench_harness::spec::{Point, Spec};
 use serde_json::Value as Json;
 
 use super::broken::{Broken, require, run_safely};

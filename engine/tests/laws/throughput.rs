@@ -1,6 +1,6 @@
 //! The laws without a fault: quiet, equal throughput, max throughput, and advice that works.
 
-use quorumbench_harness::spec::Spec;
+use quorumbench_config::spec::Spec;
 use quorumbench_node::settings::units::{duration_ns, size_bytes};
 use serde_json::Value as Json;
 

@@ -3,17 +3,17 @@
 //!
 //! Only minimum times are checked, because a busy machine may add any delay.
 
-use crate::support;
-
 use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
+use quorumbench_config::spec::Spec;
 use quorumbench_harness::cluster::{self, EventKind, Extras, Fault, FaultKind, Measured};
 use quorumbench_harness::results::{Percentiles, decode_histogram};
-use quorumbench_harness::spec::Spec;
 use serde_json::Value as Json;
 use support::desk::{Desk, fails, whole};
 use support::{measure, run_spec, spec, uring_works};
+
+use crate::support;
 
 /// A closed loop with a single command in flight.
 const ONE_AT_A_TIME: &str = "[batch]\ncommands = 1\n[load]\narrival = 'closed'\noutstanding = 1";

@@ -1,9 +1,6 @@
 //! Links that carry real packets: they have the configured properties, TCP and QUIC work over them, and they are removed
 //! completely. The tests are skipped, with the reason, if the machine or the user does not allow such links.
 
-use crate::cli::unprivileged::filtered;
-use crate::support;
-
 use std::collections::BTreeSet;
 use std::fs;
 use std::io::Read;
@@ -11,8 +8,8 @@ use std::os::unix::fs::PermissionsExt;
 use std::process::Child;
 use std::time::Duration;
 
+use quorumbench_config::spec::Mover;
 use quorumbench_harness::cluster::{EventKind, Fault, FaultKind, LinkCounts, Measured, probe_packets};
-use quorumbench_harness::spec::Mover;
 use quorumbench_testing::skip;
 use rustix::io::Errno;
 use rustix::process::{Pid, Signal, kill_process};
@@ -23,6 +20,9 @@ use support::checked::checked;
 use support::desk::{Desk, ENDLESS, Said, end, fails, signal, whole};
 use support::story::Story;
 use support::{manifest, measure, packets_work, packets_work_by, uring_works};
+
+use crate::cli::unprivileged::filtered;
+use crate::support;
 
 /// Runs and traces three replicas and three clients over links.
 fn run(set: &[&str], faults: &[Fault]) -> Measured {

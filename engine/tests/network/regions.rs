@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use quorumbench_harness::spec::Spec;
+use quorumbench_config::spec::Spec;
 
 use crate::support::desk::{Desk, fails};
 use crate::support::reported::lines;

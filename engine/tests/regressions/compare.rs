@@ -1,17 +1,17 @@
 //! Comparison of runs as a gate: few false alarms, regressions are detected, and runs that cannot be compared are refused.
 
-use crate::support;
-
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
 
-use crate::support::desk::{PROGRAM, program};
 use quorumbench_analysis::compare::{Comparison, ComparisonVerdict, Design, Metric, Terms, judge};
 use quorumbench_harness::results::StoredRun;
 use quorumbench_protocols::Prng;
 use serde_json::{Value as Json, json};
 use support::{edit_manifest, edit_points};
+
+use crate::support;
+use crate::support::desk::{PROGRAM, program};
 
 /// A latency as measured on a shared machine: about 5 % of noise with a longer upper tail, and an occasional disturbed run.
 fn noisy(prng: &mut Prng, typical: f64) -> f64 {

@@ -1,7 +1,5 @@
 //! `quorumbench measure`: benchmarks of other projects.
 
-use crate::support;
-
 use std::fs;
 use std::process::Command;
 
@@ -9,6 +7,8 @@ use quorumbench_testing::skip;
 use rustix::thread::{CpuSet, sched_getaffinity};
 use serde_json::Value as Json;
 use support::desk::{Desk, PROGRAM, Said, end, fails};
+
+use crate::support;
 
 /// Writes a benchmark: a script that prints response times around `median_ns`, slightly different in each repetition.
 fn benchmark(desk: &Desk, name: &str, median_ns: u64) {

@@ -1,16 +1,16 @@
 //! The history of a metric over commits: changes are found where another tool finds them, and runs that cannot be compared
 //! are left out.
 
-use crate::support;
-
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Output;
 
-use crate::support::desk::{all_text, program};
 use quorumbench_protocols::Prng;
 use serde_json::{Value as Json, json};
 use support::edit_manifest;
+
+use crate::support;
+use crate::support::desk::{all_text, program};
 
 /// Creates the folder of a run.
 fn run_folder(at: &Path, number: usize, cpu: &str, p99s: &[f64]) {

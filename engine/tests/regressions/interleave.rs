@@ -1,7 +1,5 @@
 //! Two builds measured in turn: the result is one run for each, and errors name the build that caused them.
 
-use crate::support;
-
 use std::fs;
 use std::path::{Path, PathBuf};
 
@@ -10,6 +8,8 @@ use rustix::process::{Pid, Signal};
 use serde_json::{Value as Json, json};
 use support::alive::{children, is_alive, wait_until};
 use support::desk::{Desk, PROGRAM, end, fails, signal};
+
+use crate::support;
 
 /// Two points, in virtual time, so that long windows cost little.
 const CONFIG: &str = "name = 'turns'

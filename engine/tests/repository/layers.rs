@@ -7,42 +7,18 @@ use crate::support::repository::{code_of, root, sources};
 /// Most files that may import each other, directly or through others.
 const MAX_CIRCLE: usize = 5;
 
-const HARNESS: &str = "engine/harness/src/";
-
 /// The crates of the engine, each with its folders and files, lowest layer first. Its `lib.rs` describes them.
-const LAYERS: [(&str, &[&str]); 3] = [
+const LAYERS: [(&str, &[&str]); 6] = [
     ("engine/node/src/", &["settings", "load", "relays", "replica", "measure", "client", "virtual_time"]),
-    (
-        HARNESS,
-        &[
-            "sorting",
-            "text",
-            "threading",
-            "fault_kinds",
-            "figures",
-            "spec",
-            "bundled",
-            "check",
-            "host",
-            "process",
-            "packets",
-            "remote",
-            "cluster",
-            "results",
-            "diagnosis",
-            "runner",
-            "trials",
-            "families",
-        ],
-    ),
-    (
-        "engine/src/",
-        &["api", "progress", "analysis", "run", "tune", "calibrate", "schema", "cli", "program", "fuzzing"],
-    ),
+    ("engine/config/src/", &["sorting", "text", "threading", "installed", "fault_kinds", "spec", "bundled"]),
+    ("engine/machines/src/", &["host", "process", "packets", "remote"]),
+    ("engine/harness/src/", &["check", "cluster", "results", "diagnosis", "runner", "family", "families"]),
+    ("engine/gossip/src/", &["trials", "gossip", "swim"]),
+    ("engine/cli/src/", &["progress", "run", "tune", "calibrate", "schema", "cli", "fuzzing"]),
 ];
 
-/// The two places that every folder may import, and that alone may import `families`.
-const SHARED: [&str; 2] = ["registry", "released"];
+/// The crates that have no layers of folders.
+const FLAT: [&str; 3] = ["engine/systems/src/", "engine/families/src/", "engine/analysis/src/"];
 
 #[test]
 fn each_folder_imports_only_from_those_below() {
@@ -58,9 +34,6 @@ fn assert_layered(folder: &str, layers: &[&str]) {
             continue;
         };
         let room = inside.split('/').next().unwrap_or_default().trim_end_matches(".rs");
-        if SHARED.contains(&room) {
-            continue;
-        }
         let own = place(room).unwrap_or_else(|| panic!("{path}: `{room}` has no place yet: add it to LAYERS"));
         // Tests may import from higher layers.
         let text = if inside.ends_with("tests.rs") {
@@ -70,10 +43,6 @@ fn assert_layered(folder: &str, layers: &[&str]) {
         };
         for import in text.lines().map(code_of).flat_map(|line| line.split("crate::").skip(1)) {
             let name = import.split(|c: char| !c.is_alphanumeric() && c != '_').next().unwrap_or_default();
-            if SHARED.contains(&name) {
-                continue;
-            }
-            assert!(name != "families" || room == name, "{path} imports `crate::families`: ask the registry");
             let other =
                 place(name).unwrap_or_else(|| panic!("{path}: `crate::{name}` is no folder: import from its own"));
             assert!(other <= own, "{path} imports `crate::{name}`, which is above `{room}`: see LAYERS for the order");
@@ -109,56 +78,20 @@ fn each_folder_of_the_cluster_imports_only_from_those_below() {
     }
 }
 
-/// The folders that `registry/` imports: the families, and the types in their descriptions.
-const IMPORTED_BY_REGISTRY: &[&str] =
-    &["bundled", "check", "cluster", "diagnosis", "families", "figures", "results", "runner", "spec", "trials"];
-/// The files outside of `families/` that import `registry`.
-const MAX_REGISTRY_USERS: usize = 33;
-
-/// The registry imports the layers that import it. Every other test of imports leaves that circle out.
 #[test]
-fn the_circle_through_the_registry_does_not_grow() {
-    let (mut imported, mut users) = (BTreeSet::new(), BTreeSet::new());
-    for (path, text) in sources().into_iter().filter(|(path, _)| !path.contains("/tests")) {
-        let inside = path.strip_prefix(HARNESS).unwrap_or(&path);
-        if inside.starts_with("families/") {
-            continue;
-        }
-        let harness = if path.starts_with(HARNESS) { "crate::" } else { "quorumbench_harness::" };
-        let paths = imports(&text).into_iter().map(|import| import.path);
-        let folders = paths.filter_map(|path| Some(path.strip_prefix(harness)?.split("::").next()?.to_owned()));
-        for folder in folders {
-            match (inside.starts_with("registry/"), folder == "registry") {
-                (true, false) => imported.insert(folder),
-                (false, true) => users.insert(path.clone()),
-                _ => false,
-            };
-        }
-    }
-    assert_eq!(Vec::from_iter(imported), IMPORTED_BY_REGISTRY, "describe a family by the types that it has today");
-    assert!(
-        users.len() <= MAX_REGISTRY_USERS,
-        "{} files import the registry; ask a protocol or a point: {users:#?}",
-        users.len()
-    );
-}
-
-#[test]
-fn only_lists_and_exports_name_swim_outside_its_folders() {
-    let is_outside = |path: &str| path.starts_with("engine/") && !path.contains("/src/families/swim/");
-    // The parts of `released.rs` count as that file.
-    let is_outside = |path: &str| is_outside(path) && !path.starts_with("engine/harness/src/released/");
+fn only_lists_name_swim_outside_its_folders() {
+    let is_outside = |path: &str| path.starts_with("engine/") && !path.contains("/swim/");
     let files = sources().into_iter().filter(|(path, text)| is_outside(path) && text.to_lowercase().contains("swim"));
     let paths: Vec<_> = files.map(|(path, _)| path).collect();
     let allowed = [
-        "engine/harness/src/families/mod.rs",
-        "engine/harness/src/released.rs",
-        "engine/harness/src/spec/settings/point.rs",
+        "engine/cli/src/fuzzing.rs",
+        "engine/cli/src/lib.rs",
+        "engine/cli/src/schema.rs",
+        "engine/config/src/spec/settings/names.rs",
+        "engine/gossip/src/lib.rs",
         "engine/simulator/src/checkers.rs",
         "engine/simulator/src/families/mod.rs",
         "engine/simulator/src/lib.rs",
-        "engine/src/api/harness.rs",
-        "engine/src/api/simulator.rs",
     ];
     assert_eq!(paths, allowed, "shared code walks the list of families, and names none");
 }
@@ -224,7 +157,7 @@ fn definer<'a>(modules: &'a BTreeMap<String, Vec<Import>>, mut module: &'a str, 
 
 #[test]
 fn no_circle_of_imports_has_more_than_five_files() {
-    for (folder, _) in LAYERS {
+    for folder in LAYERS.map(|(folder, _)| folder).into_iter().chain(FLAT) {
         assert_small_circles(folder.trim_end_matches('/'));
     }
 }
@@ -237,8 +170,7 @@ fn assert_small_circles(folder: &str) {
             continue;
         };
         let module = format!("crate{}", inside.replace("/mod.rs", "").replace("/lib.rs", "").replace(".rs", ""));
-        let is_shared = SHARED.iter().any(|name| inside[1..].starts_with(name));
-        modules.insert(module.clone(), if is_shared { Vec::new() } else { imports(&text) });
+        modules.insert(module.clone(), imports(&text));
         files.insert(module, path);
     }
     let mut reached: BTreeMap<&str, BTreeSet<&str>> = BTreeMap::new();
@@ -289,34 +221,30 @@ fn the_arrows_between_the_crates_point_one_way() {
     assert!(
         transports.contains(&"quorumbench-protocols".to_owned()) && !transports.contains(&"quorumbench".to_owned())
     );
+    // A family imports no other crate of families, so that an edit of one rebuilds little.
     for (package, below) in [
-        ("engine/node", &["protocols", "transports"][..]),
-        ("engine/harness", &["commit", "node", "protocols", "transports"]),
-        ("engine/simulator", &["harness", "node", "protocols"]),
-        ("engine", &["commit", "harness", "node", "protocols", "simulator", "transports"]),
+        ("engine/node", "protocols transports"),
+        ("engine/config", "node protocols transports"),
+        ("engine/machines", "commit config node protocols transports"),
+        ("engine/harness", "config machines node protocols transports"),
+        ("engine/systems", "config harness machines node protocols transports"),
+        ("engine/gossip", "config harness machines node protocols transports"),
+        ("engine/families", "config harness machines node protocols"),
+        ("engine/analysis", "config harness machines node"),
+        ("engine/simulator", "config families gossip harness machines node protocols"),
     ] {
         let all = dependencies(package);
         let ours: Vec<_> = all.iter().filter_map(|name| name.strip_prefix("quorumbench-")).collect();
-        assert_eq!(ours, below, "{package}");
+        assert_eq!(ours.join(" "), below, "{package}");
     }
 }
 
 /// A whole module would export whatever it makes public for the crates above it.
 #[test]
-fn the_lower_crates_are_exported_item_by_item() {
-    let sources = sources();
-    let declares = |file: &str, item: &str| {
-        let is_it = |path: &str| [".rs", "/mod.rs"].iter().any(|end| path.strip_suffix(end) == Some(file));
-        sources.iter().any(|(path, text)| is_it(path) && text.contains(&format!("pub mod {item};")))
-    };
-    for (path, text) in sources.iter().filter(|(path, _)| path.starts_with("engine/src/api/")) {
-        assert!(!text.contains("::*"), "{path}: name each item");
-        for import in imports(text) {
-            let Some(inside) = import.path.strip_prefix("quorumbench_") else { continue };
-            let (package, inside) = inside.split_once("::").expect("a path");
-            let (module, item) = inside.rsplit_once("::").unwrap_or(("lib", inside));
-            let file = format!("engine/{package}/src/{}", module.replace("::", "/"));
-            assert!(!declares(&file, item), "{path}: `{}` is a module: name each of its items", import.path);
-        }
-    }
+fn the_public_api_names_each_item() {
+    let text = std::fs::read_to_string(root().join("engine/src/lib.rs")).expect("the API");
+    assert!(!text.contains("::*"), "name each item");
+    let exports = imports(&text).into_iter().filter_map(|import| import.name);
+    let modules: Vec<_> = exports.filter(|name| !name.starts_with(char::is_uppercase)).collect();
+    assert_eq!(modules, [""; 0], "name each of their items");
 }

@@ -4,7 +4,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 /// The folders of the crates.
-const PACKAGES: [&str; 9] = [
+const PACKAGES: [&str; 16] = [
     "protocols",
     "transports",
     "adapters/consensus",
@@ -12,7 +12,14 @@ const PACKAGES: [&str; 9] = [
     "engine",
     "engine/git-commit",
     "engine/node",
+    "engine/config",
+    "engine/machines",
     "engine/harness",
+    "engine/systems",
+    "engine/gossip",
+    "engine/families",
+    "engine/analysis",
+    "engine/cli",
     "engine/simulator",
 ];
 

@@ -7,12 +7,12 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use quorumbench_cli::tune::{Step, TuneOutcome};
-use quorumbench_harness::families::gossip::results::EpidemicLine;
-use quorumbench_harness::families::stores::results::ConvergenceResult;
-use quorumbench_harness::families::swim::results::DetectionLine;
+use quorumbench_config::spec::Spec;
+use quorumbench_families::stores::results::ConvergenceResult;
+use quorumbench_gossip::gossip::results::EpidemicLine;
+use quorumbench_gossip::swim::results::DetectionLine;
 use quorumbench_harness::results::migrate::{MIGRATIONS, Migration};
 use quorumbench_harness::results::{PointRecord, StoredRun};
-use quorumbench_harness::spec::Spec;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::{Value as Json, json};

@@ -1,18 +1,18 @@
 //! Rules of style that the compiler does not check, so that reviewers need not.
 
-use crate::support;
-
 use std::process::Command;
 
-use quorumbench_harness::spec::question;
+use quorumbench_config::spec::question;
 use support::desk::PROGRAM;
 use support::repository::{code_of, is_rust, root, sources, tracked};
+
+use crate::support;
 
 const MAX_LINES: usize = 600;
 /// The files that may contain `unsafe` code, because they call the kernel or the allocator directly.
 const KERNEL: [&str; 11] = [
-    "engine/harness/src/process/seccomp.rs",
-    "engine/harness/src/process/segments.rs",
+    "engine/machines/src/process/seccomp.rs",
+    "engine/machines/src/process/segments.rs",
     "engine/cli/src/run/allocator.rs",
     "engine/tests/systems/described/mock_store.rs",
     "transports/src/quic/receive.rs",
@@ -163,7 +163,10 @@ fn one_file_names_the_warning_of_overload() {
 fn each_warning_of_the_harness_comes_from_a_row() {
     let may_create = ["diagnosis/doubts/kind.rs", "diagnosis/warnings.rs", "results/point_warning.rs"];
     let mut files = sources();
-    files.retain(|(path, _)| path.strip_prefix("engine/harness/src/").is_some_and(|path| !may_create.contains(&path)));
+    files.retain(|(path, _)| {
+        let crates = ["harness", "systems", "gossip", "families"].map(|name| format!("engine/{name}/src/"));
+        crates.iter().filter_map(|folder| path.strip_prefix(folder)).any(|path| !may_create.contains(&path))
+    });
     assert_eq!(lines_that(&files, |line| line.contains("PointWarning::new")), [""; 0], "use `raised_by` or `warn`");
 }
 

@@ -6,7 +6,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::sync::Mutex;
 
-use quorumbench_harness::spec::{ProtocolName, ReadsMode};
+use quorumbench_config::spec::{ProtocolName, ReadsMode};
 use quorumbench_protocols::commit::Scheme;
 use quorumbench_protocols::mutant::{Mutant, Switch};
 use quorumbench_protocols::quorum::Quorums;

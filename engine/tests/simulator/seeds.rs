@@ -5,10 +5,9 @@ use std::collections::BTreeSet;
 use std::process::Output;
 use std::sync::{Arc, Mutex};
 
-use crate::support::desk::program;
+use quorumbench_config::spec::{ProtocolName, ReadsMode};
 use quorumbench_harness::check::History;
 use quorumbench_harness::check::history::{Op, Operation, OperationOutcome};
-use quorumbench_harness::spec::{ProtocolName, ReadsMode};
 use quorumbench_protocols::paxos::Paxos;
 use quorumbench_protocols::quorum::Quorums;
 use quorumbench_protocols::raft::Raft;
@@ -26,6 +25,8 @@ use quorumbench_simulator::{
     Abilities, CheckedProtocol, Injected, Membership, NodeView, Paper, PerMode, Print, ScenarioOverrides, SeedOutcome,
     SimCluster, SimFault, protocols, report, shrink,
 };
+
+use crate::support::desk::program;
 
 /// Simulates Raft with this seed, and returns the outcome with the whole trace.
 fn traced(seed: u64) -> (SeedOutcome, String) {

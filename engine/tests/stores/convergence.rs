@@ -1,15 +1,15 @@
 //! Experiments with replicas that reconcile: invariants of all kinds, results from the papers, and refused settings.
 
-use crate::support;
-
 use std::sync::atomic::AtomicBool;
 
-use crate::support::desk::program;
-use quorumbench_harness::families::stores::crdt::converge;
-use quorumbench_harness::families::stores::results::{CONVERGENCE_SCHEMA, Convergence, ConvergenceResult};
-use quorumbench_harness::families::stores::settings::{Crdt, Database, Replication};
-use quorumbench_harness::spec::{Point, Spec};
+use quorumbench_config::spec::{Point, Spec};
+use quorumbench_families::stores::crdt::converge;
+use quorumbench_families::stores::results::{CONVERGENCE_SCHEMA, Convergence, ConvergenceResult};
+use quorumbench_families::stores::settings::{Crdt, Database, Replication};
 use support::{manifest, run_spec, spec};
+
+use crate::support;
+use crate::support::desk::program;
 
 fn run(point: &Point, seed: u64, threads: usize) -> Convergence {
     let never = AtomicBool::new(false);

@@ -1,12 +1,10 @@
 //! Replicas that merge: they answer alone, converge, and are as stale as their links and rounds make them.
 
-use crate::support;
-
 use std::time::Duration;
 
 use bytes::BytesMut;
+use quorumbench_config::spec::MachineName;
 use quorumbench_harness::cluster::{Fault, FaultKind, Measured, Target};
-use quorumbench_harness::spec::MachineName;
 use quorumbench_node::load::KvCommand;
 use quorumbench_node::load::batch::{BatchHead, Writer};
 use quorumbench_node::load::request::Request;
@@ -15,6 +13,8 @@ use quorumbench_protocols::deltas::Propagation;
 use quorumbench_protocols::{Config, Frame, Head, LogSize, Nanos, NodeId, Payload, Prng};
 use support::desk::{Desk, fails};
 use support::reported::lines;
+
+use crate::support;
 
 const MS: u64 = 1_000_000;
 const CLIENT: NodeId = NodeId(9);

@@ -1,8 +1,8 @@
 //! Traced runs of a small cluster that is easily disturbed, with clients that often use the same keys.
 
+use quorumbench_config::spec::Spec;
 use quorumbench_harness::check::witness::{Claim, Trace};
 use quorumbench_harness::cluster::{Fault, FaultKind, Measured};
-use quorumbench_harness::spec::Spec;
 
 use super::{PATIENT, UNTIL_ANSWERED, assert_no_hang};
 

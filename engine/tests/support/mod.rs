@@ -2,18 +2,18 @@
 
 #![allow(dead_code, unreachable_pub, missing_docs)]
 
-use quorumbench_analysis::summary::Summary;
 use std::fs;
 use std::net::TcpListener;
 use std::path::Path;
 use std::sync::atomic::AtomicBool;
 use std::thread;
 
+use quorumbench_analysis::summary::Summary;
 use quorumbench_cli::run::{self, Experiment, Finished, NoObserver};
+use quorumbench_config::spec::{Mover, Point, Run, Spec};
 use quorumbench_harness::check::witness::Trace;
 use quorumbench_harness::cluster::{self, DriveError, Event, EventKind, Extras, Fault, Measured};
 use quorumbench_harness::results::{PointRecord, StoredRun};
-use quorumbench_harness::spec::{Mover, Point, Run, Spec};
 use quorumbench_testing::or_skip;
 use rustix::process::{Uid, getuid};
 use rustix::thread::set_thread_uid;

@@ -2,7 +2,7 @@
 
 use std::fmt::Write as _;
 
-use quorumbench_harness::spec::Spec;
+use quorumbench_config::spec::Spec;
 use quorumbench_protocols::Prng;
 
 pub fn pick<T: Copy>(prng: &mut Prng, choices: &[T]) -> T {

@@ -3,7 +3,7 @@
 use std::fs;
 use std::ops::Range;
 
-use quorumbench_harness::bundled::CONFIGS;
+use quorumbench_config::bundled::CONFIGS;
 use serde_json::Value as Json;
 
 use crate::support::desk::{Desk, whole};

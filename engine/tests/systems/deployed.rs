@@ -2,14 +2,12 @@
 //!
 //! `QUORUMBENCH_TEST_OLD_ETCD` names the program from which a cluster is upgraded to the one in `PATH`.
 
-use crate::support;
-
 use std::env;
 use std::io::{Read as _, Write as _};
 use std::net::TcpStream;
 use std::process::{Command, Stdio};
 
-use quorumbench_harness::spec::Spec;
+use quorumbench_config::spec::Spec;
 use quorumbench_protocols::Prng;
 use serde_json::Value as Json;
 use support::desk::{Desk, Said, fails};
@@ -17,6 +15,8 @@ use support::mock_etcd::{self, Flaw, SPOILT_REVISION};
 use support::servers::{Etcd, Server, ZooKeeper, are_installed, free_address};
 use support::set_arguments;
 use support::story::number;
+
+use crate::support;
 
 const CONFIG: &str = "name = 'x'
 cluster = { protocol = 'etcd' }

@@ -2,12 +2,10 @@
 //!
 //! The long tests need Debian's packages `etcd-server`, `etcd-client` and `zookeeper`.
 
-use crate::support;
-
 use std::fs;
 
 use base64::Engine as _;
-use quorumbench_harness::spec::Spec;
+use quorumbench_config::spec::Spec;
 use quorumbench_testing::wait_until;
 use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, IsCa, KeyPair};
 use rustix::process::{Pid, Signal};
@@ -17,6 +15,8 @@ use support::desk::{Desk, ENDLESS, Said, end, fails, signal};
 use support::servers::{Etcd, are_installed, free_address, zookeeper_jar};
 use support::story::{Story, number};
 use support::{packets_work, set_arguments};
+
+use crate::support;
 
 const CONFIG: &str = "name = 'x'
 cluster = { protocol = 'etcd' }
@@ -37,7 +37,7 @@ fn assert_ends_with(said: &Said, cause: &str) {
 fn all_points_of_a_config_with_a_system_get_the_load_that_it_needs() {
     let set = ["protocol=raft,etcd,zookeeper", "transport=uring,quic"].map(String::from);
     let points = Spec::parse("name = 'x'", "x.toml", &set).expect("a config").points();
-    let axes: Vec<_> = points.iter().map(quorumbench_harness::spec::Point::axes).collect();
+    let axes: Vec<_> = points.iter().map(quorumbench_config::spec::Point::axes).collect();
     assert!(axes.iter().all(|at| at["machine"] == "kv" && at["commands"] == 1 && at["durability"] == "fsync"));
     let has_transport: Vec<_> = axes.iter().map(|at| at.contains_key("transport")).collect();
     assert_eq!(has_transport, [true, true, false, false]);

@@ -2,22 +2,22 @@
 //!
 //! The long tests need Debian's packages `etcd-server` and `zookeeper`.
 
-use crate::support;
-
 use std::fs;
 use std::path::Path;
 use std::process::Command;
 
 use quorumbench_analysis::report::Report;
 use quorumbench_cli::tune::Settings;
+use quorumbench_config::spec::Spec;
 use quorumbench_harness::results::StoredRun;
-use quorumbench_harness::spec::Spec;
 use quorumbench_testing::{skip, wait_until};
 use rustix::process::Signal;
 use serde_json::{Value as Json, json};
 use support::desk::{Desk, ENDLESS, Said, end, fails, one_server, signal, whole};
 use support::repository::root;
 use support::set_arguments;
+
+use crate::support;
 
 const CONFIG: &str = "name = 'x'
 cluster = { protocol = 'etcd' }

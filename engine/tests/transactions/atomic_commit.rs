@@ -3,13 +3,13 @@
 use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
+use quorumbench_config::spec::{Point, Spec};
+use quorumbench_families::transactions;
+use quorumbench_families::transactions::results::TransactionResult;
+use quorumbench_families::transactions::settings::Transactions;
 use quorumbench_harness::check::witness::{Claim, WitnessViolation};
 use quorumbench_harness::cluster::{self, Extras, Fault, FaultKind, Measured, Target};
-use quorumbench_harness::families::transactions;
-use quorumbench_harness::families::transactions::results::TransactionResult;
-use quorumbench_harness::families::transactions::settings::Transactions;
 use quorumbench_harness::results::PointRecord;
-use quorumbench_harness::spec::{Point, Spec};
 use quorumbench_protocols::commit::{History, Scheme};
 use quorumbench_protocols::mutant::Switch;
 use quorumbench_protocols::{NodeId, Prng};

@@ -1,7 +1,7 @@
 //! TCC, sagas and messages, against the arithmetic of `docs/protocols/sagas.md`. Every run is checked.
 
+use quorumbench_families::transactions::settings::Transactions;
 use quorumbench_harness::cluster::{Fault, FaultKind, Target};
-use quorumbench_harness::families::transactions::settings::Transactions;
 use quorumbench_protocols::Prng;
 
 use super::atomic_commit::{CONFIG, Ran, draw_faults, ms, parse, run};

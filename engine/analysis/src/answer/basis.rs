@@ -2,11 +2,11 @@
 
 use std::env;
 
+use quorumbench_config::spec::figures::{Figure, ResultKind};
+use quorumbench_config::spec::{MAX_ROUNDS, ProtocolName};
 use quorumbench_harness::diagnosis::doubts::{Telling, warning_kinds};
 use quorumbench_harness::diagnosis::warnings::BUSY_MACHINE;
-use quorumbench_harness::figures::{Figure, ResultKind};
 use quorumbench_harness::results::{Coordinates, PointWarning, Resource, StoredRun, WORLD};
-use quorumbench_harness::spec::{MAX_ROUNDS, ProtocolName};
 use serde_json::Value as Json;
 
 use super::caveats::{Basis, Caveat, Inequality};

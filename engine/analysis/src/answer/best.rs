@@ -2,8 +2,8 @@
 
 use std::collections::BTreeSet;
 
+use quorumbench_config::sorting::SharedSort;
 use quorumbench_harness::results::Coordinates;
-use quorumbench_harness::sorting::SharedSort;
 
 use super::contest::{Choice, Contest, Outcome, always_level};
 use super::findings::{Alternative, Best, Candidate, Metric, ObstacleKind, Relation, Value};

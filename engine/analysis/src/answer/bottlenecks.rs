@@ -2,8 +2,8 @@
 
 use std::collections::BTreeSet;
 
+use quorumbench_config::sorting::SharedSort;
 use quorumbench_harness::results::{Bottleneck, Coordinates, Resource, WORLD};
-use quorumbench_harness::sorting::SharedSort;
 
 use super::curves::Curves;
 use super::findings::Saturation;

@@ -2,12 +2,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use quorumbench_config::sorting::{InsertAll, SharedSort};
+use quorumbench_config::spec::Question;
+use quorumbench_config::spec::figures::{Figure, ResultKind};
+use quorumbench_config::text::joined;
 use quorumbench_harness::diagnosis::doubts::{Doubt, ENDLESS, LOWER_BOUNDS, WarningKind, WarningSeverity};
-use quorumbench_harness::figures::{Figure, ResultKind};
 use quorumbench_harness::results::{Coordinates, WORLD};
-use quorumbench_harness::sorting::{InsertAll, SharedSort};
-use quorumbench_harness::spec::Question;
-use quorumbench_harness::text::joined;
 use serde_json::Value as Json;
 
 use super::findings::{Extent, Obstacle, Value};
@@ -39,20 +39,20 @@ pub(crate) struct Cells<'a> {
 pub(crate) struct Row<'a> {
     pub(super) conditions: Coordinates,
     /// The conditions in which shown rows differ, as text.
-    pub(crate) name: String,
+    pub name: String,
     /// The conditions that all shown rows share, as text.
-    pub(crate) fixed: String,
+    pub fixed: String,
     is_shown: bool,
-    pub(crate) cells: Vec<Cell<'a>>,
+    pub cells: Vec<Cell<'a>>,
 }
 
 /// A figure of one point.
 #[derive(Clone)]
 pub(crate) struct Cell<'a> {
     /// The point's values on the compared axes.
-    pub(crate) name: String,
-    pub(crate) point: &'a Point,
-    pub(crate) estimate: Option<Estimate>,
+    pub name: String,
+    pub point: &'a Point,
+    pub estimate: Option<Estimate>,
     pub(super) doubts: Vec<Doubt>,
     /// True if the value is a lower bound, whatever the doubts say.
     pub(super) is_bound: bool,

@@ -2,9 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use quorumbench_harness::figures::{COMMANDS, Figure};
-use quorumbench_harness::sorting::{InsertAll, SharedSort};
-use quorumbench_harness::spec::Question;
+use quorumbench_config::sorting::{InsertAll, SharedSort};
+use quorumbench_config::spec::Question;
+use quorumbench_config::spec::figures::{COMMANDS, Figure};
 use serde_json::{Value as Json, json};
 
 use super::cells::{Cell, Cells, Row};

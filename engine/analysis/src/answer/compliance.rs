@@ -1,6 +1,6 @@
 //! The points of a run that meet its SLO.
 
-use quorumbench_harness::figures::Figure;
+use quorumbench_config::spec::figures::Figure;
 use quorumbench_harness::results::WORLD;
 use serde::Serialize;
 

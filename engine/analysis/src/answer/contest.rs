@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use quorumbench_harness::sorting::SharedSort;
+use quorumbench_config::sorting::SharedSort;
 
 use super::cells::{Cell, Cells, Row};
 use super::findings::{Metric, Obstacle, TieBreak, Value};

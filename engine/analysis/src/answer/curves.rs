@@ -7,13 +7,13 @@
 
 use std::collections::BTreeMap;
 
+use quorumbench_config::sorting::InsertAll;
+use quorumbench_config::spec::Question;
+use quorumbench_config::spec::figures::Figure;
+use quorumbench_config::text::thousands;
 use quorumbench_harness::diagnosis::doubts::WarningSeverity;
 use quorumbench_harness::diagnosis::warnings::OVERLOADED;
-use quorumbench_harness::figures::Figure;
 use quorumbench_harness::results::{Coordinates, WORLD};
-use quorumbench_harness::sorting::InsertAll;
-use quorumbench_harness::spec::Question;
-use quorumbench_harness::text::thousands;
 use serde_json::{Value as Json, json};
 
 use super::cells::{Cell, Cells, Layout};

@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
+use quorumbench_config::text::{thousands, time_text};
 use quorumbench_harness::results::{FaultLine, PointRecord, StoredRun, WORLD};
-use quorumbench_harness::text::{thousands, time_text};
 use quorumbench_node::measure::Effect;
 use serde::Serialize;
 use serde_json::Value as Json;

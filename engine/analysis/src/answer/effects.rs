@@ -2,8 +2,8 @@
 
 use std::collections::BTreeSet;
 
+use quorumbench_config::sorting::SharedSort;
 use quorumbench_harness::results::Coordinates;
-use quorumbench_harness::sorting::SharedSort;
 
 use super::cells::{Cell, Cells, Row};
 use super::comparisons::{Study, compared_pairs};

@@ -2,7 +2,7 @@
 //!
 //! A value that is infinite, such as a downtime that never ended, is `null` in JSON.
 
-use quorumbench_harness::figures::Figure;
+use quorumbench_config::spec::figures::Figure;
 use quorumbench_harness::results::Bottleneck;
 use serde::{Serialize, Serializer};
 use serde_json::{Value as Json, json};

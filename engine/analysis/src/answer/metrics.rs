@@ -1,9 +1,9 @@
 //! The metrics of an answer: those of the question, or else the usual ones for its axes, its faults and its SLO.
 
+use quorumbench_config::fault_kinds::FaultEffect;
+use quorumbench_config::spec::figures::{Combine, Figure};
+use quorumbench_config::spec::{MAX_FIGURES, Question};
 use quorumbench_harness::family;
-use quorumbench_harness::fault_kinds::FaultEffect;
-use quorumbench_harness::figures::{Combine, Figure};
-use quorumbench_harness::spec::{MAX_FIGURES, Question};
 
 use super::cells::{DOWNTIME, Layout};
 use super::problems;

@@ -4,9 +4,9 @@
 //! come the [`Findings`], which are data. `wording` renders them as labelled lines, and nothing reads those again.
 //! Each remark on the best settings or on the SLO has its rule and its wording in a file of `remarks`.
 
-use quorumbench_harness::figures::{COMMANDS, Figure};
+use quorumbench_config::spec::figures::{COMMANDS, Figure};
+use quorumbench_config::spec::{Question, Spec};
 use quorumbench_harness::results::{StoredRun, replace_record};
-use quorumbench_harness::spec::{Question, Spec};
 use serde_json::{Value as Json, json};
 
 use super::curves::{Curve, provoked_overloads};

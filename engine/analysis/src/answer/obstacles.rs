@@ -1,9 +1,9 @@
 //! The reasons for which a point cannot be the best: it violates a property, does not carry its load, or misses the SLO.
 
+use quorumbench_config::spec::figures::{Combine, Figure, ResultKind};
 use quorumbench_harness::cluster::EventKind;
 use quorumbench_harness::diagnosis::doubts::warning_kinds;
 use quorumbench_harness::diagnosis::warnings::OVERLOADED;
-use quorumbench_harness::figures::{Combine, Figure, ResultKind};
 use quorumbench_harness::results::{Bottleneck, PointRecord};
 
 use super::findings::{Metric, Obstacle, ObstacleKind};

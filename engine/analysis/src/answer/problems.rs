@@ -2,9 +2,9 @@
 
 use std::collections::BTreeSet;
 
+use quorumbench_config::spec::figures::{Combine, Figure};
 use quorumbench_harness::diagnosis::doubts::{Found, Source, Telling, WarningKind, named, stored_stall, warning_kinds};
 use quorumbench_harness::diagnosis::warnings::NOT_LINEARIZABLE;
-use quorumbench_harness::figures::{Combine, Figure};
 use quorumbench_harness::results::{Coordinates, PointRecord, StoredRun, WORLD};
 
 use super::findings::{Extent, Problem, Unfinished};

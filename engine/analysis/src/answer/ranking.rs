@@ -2,10 +2,10 @@
 
 use std::collections::BTreeSet;
 
+use quorumbench_config::sorting::SharedSort;
+use quorumbench_config::spec::figures::Figure;
 use quorumbench_harness::diagnosis::doubts::{WarningKind, WarningSeverity};
-use quorumbench_harness::figures::Figure;
 use quorumbench_harness::results::Coordinates;
-use quorumbench_harness::sorting::SharedSort;
 
 use super::cells::{Cell, Cells, Row};
 use super::findings::{Extent, Metric, Obstacle, ObstacleKind};

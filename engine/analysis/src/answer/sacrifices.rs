@@ -1,7 +1,7 @@
 //! The guarantees that a setting gives up, for which it may be better than the others.
 
-use quorumbench_harness::figures::Figure;
-use quorumbench_harness::spec::ProtocolName;
+use quorumbench_config::spec::ProtocolName;
+use quorumbench_config::spec::figures::Figure;
 
 use super::problems;
 use crate::points::{Point, amount};

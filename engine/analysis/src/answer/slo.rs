@@ -1,6 +1,6 @@
 //! The verdict of an SLO on a run.
 
-use quorumbench_harness::figures::Figure;
+use quorumbench_config::spec::figures::Figure;
 use quorumbench_harness::results::WORLD;
 use serde_json::{Value as Json, json};
 

@@ -2,11 +2,11 @@
 
 use std::collections::BTreeSet;
 
+use quorumbench_config::sorting::SharedSort;
+use quorumbench_config::spec::Question;
+use quorumbench_config::spec::figures::Figure;
 use quorumbench_harness::cluster::StageTimes;
-use quorumbench_harness::figures::Figure;
 use quorumbench_harness::results::WORLD;
-use quorumbench_harness::sorting::SharedSort;
-use quorumbench_harness::spec::Question;
 
 use super::cells::{Cell, Cells, Row};
 use super::comparisons::Compared;

@@ -4,10 +4,10 @@ use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
 use clap::Args;
+use quorumbench_config::spec::figure_help;
+use quorumbench_config::text::console::{CommandError, note, print};
+use quorumbench_config::text::terminal::{self, Column, visible, width, wrap};
 use quorumbench_harness::results::{Coordinates, RESULTS, SIDES, StoredRun, latest_runs, runs_in};
-use quorumbench_harness::spec::figure_help;
-use quorumbench_harness::text::console::{CommandError, note, print};
-use quorumbench_harness::text::terminal::{self, Column, visible, width, wrap};
 use serde_json::json;
 
 use super::gate::of_inconclusive_rows;
@@ -25,7 +25,7 @@ use crate::verdict::{FailOn, Verdict};
 /// Beside the verdicts, the document has `differences` for the settings in which the runs differ, and `systems` for
 /// each run's version and arguments. `detectable_change` is the smallest change that would be found four times out of
 /// five. `lower_bound` and `changed_default` mark the rows that these affect.
-pub const COMPARE_SCHEMA: &str = "quorumbench.compare/1";
+pub(crate) const COMPARE_SCHEMA: &str = "quorumbench.compare/1";
 
 /// Compares two runs point by point: old, new, their ratio with its 95 % interval, and whether that is better or worse.
 #[derive(Debug, Args)]

@@ -2,8 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use quorumbench_config::sorting::InsertAll;
 use quorumbench_harness::results::{Coordinates, StoredRun};
-use quorumbench_harness::sorting::InsertAll;
 
 use super::matching::{Axes, Pair, Sample};
 use super::statistics::ratio;

@@ -10,7 +10,7 @@
 //! The factors multiply. If other programs took half of a virtual machine's CPU time in both runs, p50 must rise by
 //! 1.05 x 1.5 x 1.3 = 2.05 times to count as worse. Counts of instructions, errors and losses are not affected.
 
-use quorumbench_harness::figures::Figure as Metric;
+use quorumbench_config::spec::figures::Figure as Metric;
 use serde_json::Value as Json;
 
 use super::matching::Pair;

@@ -6,9 +6,9 @@
 
 use std::collections::BTreeSet;
 
-use quorumbench_harness::figures::{Scale, void};
+use quorumbench_config::spec::figures::{Scale, void};
+use quorumbench_config::text::share_text;
 use quorumbench_harness::results::{Coordinates, PointWarning, StoredRun};
-use quorumbench_harness::text::share_text;
 use serde_json::Value as Json;
 
 use super::matching::Pair;
@@ -72,7 +72,7 @@ pub(super) fn merge(failed: Vec<ComparisonRow>, rows: &mut Vec<ComparisonRow>) -
 }
 
 /// Returns the share of a repetition's commands that failed: all, if it answered none.
-pub fn failed_share(line: &Json) -> Option<f64> {
+pub(crate) fn failed_share(line: &Json) -> Option<f64> {
     if void(line).is_some() {
         return Some(1.0);
     }
@@ -81,7 +81,7 @@ pub fn failed_share(line: &Json) -> Option<f64> {
 }
 
 /// Returns the metric `errors` as a share of the commands.
-pub fn share_metric() -> Metric {
+pub(crate) fn share_metric() -> Metric {
     let mut errors = Metric::known("errors");
     errors.scale = Scale::Share;
     errors

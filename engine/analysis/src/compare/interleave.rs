@@ -17,24 +17,23 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 use std::{env, thread};
 
-use quorumbench_harness::bundled;
-use quorumbench_harness::figures::void;
-use quorumbench_harness::host::{MEASURED_COMMIT, measured_commit};
-use quorumbench_harness::remote::passed_to_children;
-use quorumbench_harness::results::{Ending, StoredRun, TRIALS_FILE};
-use quorumbench_harness::runner::observer::is_same_cause;
-use quorumbench_harness::spec::{
+use quorumbench_config::bundled;
+use quorumbench_config::spec::figures::void;
+use quorumbench_config::spec::{
     Point, Spec, is_of_question, is_of_repetitions, sets_auto_load, without_auto_load, without_question,
     without_repetitions,
 };
-use quorumbench_harness::text::console::exit::{INVALID, UNDECIDED, USAGE};
-use quorumbench_harness::text::console::note;
+use quorumbench_config::text::console::exit::{INVALID, UNDECIDED, USAGE};
+use quorumbench_config::text::console::note;
+pub use quorumbench_harness::results::SIDES;
+use quorumbench_harness::results::{Ending, StoredRun, TRIALS_FILE};
+use quorumbench_harness::runner::observer::is_same_cause;
+use quorumbench_machines::host::{MEASURED_COMMIT, measured_commit};
+use quorumbench_machines::remote::passed_to_children;
 use rustix::fs::{StatVfsMountFlags, getxattr, statvfs};
 use rustix::io::Errno;
 use rustix::process::{Pid, Signal, kill_process, set_parent_process_death_signal, test_kill_process};
 use side::Side;
-
-pub use quorumbench_harness::results::SIDES;
 pub use side::store_failure;
 pub use until_known::UntilKnown;
 

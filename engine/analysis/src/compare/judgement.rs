@@ -2,9 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use quorumbench_harness::figures::Combine;
+use quorumbench_config::spec::Question;
+use quorumbench_config::spec::figures::Combine;
 use quorumbench_harness::results::{Coordinates, StoredRun, WORLD};
-use quorumbench_harness::spec::Question;
 
 use super::settings::{Difference, differences, set_aside};
 use super::{COUNTED_THRESHOLD, Comparison, Incomparable, Metric, THRESHOLD, Terms, gate};
@@ -35,7 +35,7 @@ pub enum AcrossSettings {
 
 /// A comparison, with the settings in which its runs differ.
 #[derive(Clone, Debug)]
-pub(crate) struct Judgement {
+pub struct Judgement {
     pub(crate) comparison: Comparison,
     pub(crate) verdict: Verdict,
     pub(crate) differences: Vec<Difference>,
@@ -57,7 +57,7 @@ impl Request {
         precisions
     }
 
-    pub(crate) fn judge(&self, base: &StoredRun, new: &StoredRun) -> Result<Judgement, String> {
+    pub fn judge(&self, base: &StoredRun, new: &StoredRun) -> Result<Judgement, String> {
         let given = [base.clone(), new.clone()];
         let differences = differences([base, new]);
         let mut metrics = Metric::with_roles(&self.metrics);

@@ -1,7 +1,7 @@
 //! Values that are only lower bounds, such as a downtime that lasted until the run ended.
 
+use quorumbench_config::spec::figures::Figure;
 use quorumbench_harness::diagnosis::doubts::is_cut_short;
-use quorumbench_harness::figures::Figure;
 use quorumbench_harness::results::StoredRun;
 use serde_json::Value as Json;
 

@@ -2,14 +2,14 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use quorumbench_config::sorting::InsertAll;
+use quorumbench_config::spec::ThreadsName;
+use quorumbench_config::spec::figures::{Figure as Metric, ResultKind, Unit, void};
+use quorumbench_config::text::time_text;
 use quorumbench_harness::diagnosis::doubts::doubts;
 use quorumbench_harness::diagnosis::warnings::BUSY_MACHINE;
-use quorumbench_harness::figures::{Figure as Metric, ResultKind, Unit, void};
-use quorumbench_harness::host::fingerprint::CARGO_PROFILE;
 use quorumbench_harness::results::{Coordinates, Leaders, StoredRun, THREADS, WORLD, counter_of, default_of};
-use quorumbench_harness::sorting::InsertAll;
-use quorumbench_harness::spec::ThreadsName;
-use quorumbench_harness::text::time_text;
+use quorumbench_machines::host::fingerprint::CARGO_PROFILE;
 use serde::Deserialize;
 use serde_json::Value as Json;
 

@@ -26,10 +26,10 @@
 
 use std::collections::BTreeSet;
 
-use quorumbench_harness::figures::Scale;
+use quorumbench_config::sorting::SharedSort;
+use quorumbench_config::spec::figures::Scale;
 use quorumbench_harness::results::searched::SEARCHED;
 use quorumbench_harness::results::{Coordinates, StoredRun, WORLD};
-use quorumbench_harness::sorting::SharedSort;
 
 use crate::curves::TWO_STEPS;
 use crate::defaults::Defaults;
@@ -41,7 +41,7 @@ pub mod cli;
 mod curves;
 mod disturbance;
 mod failures;
-pub(crate) mod gate;
+pub mod gate;
 mod incomparable;
 mod interleave;
 pub mod judgement;
@@ -55,9 +55,10 @@ mod warnings;
 pub(super) mod words;
 
 use curves::{CurvePair, at_shared_rates};
-pub use disturbance::{Disturbance, DisturbanceKind};
-pub use failures::{CRASHED, failed_share, share_metric};
-pub use incomparable::Incomparable;
+pub(crate) use disturbance::{Disturbance, DisturbanceKind};
+pub use failures::CRASHED;
+pub(crate) use failures::{failed_share, share_metric};
+pub(crate) use incomparable::Incomparable;
 pub use interleave::{Build, INTERLEAVED, InterleaveFailure, UntilKnown, interleave_rates, store_failure, wait};
 pub use interleave::{InterleaveError, Interleaving, SIDES, end_with_conductor, interleave};
 pub(crate) use matching::gated_value;
@@ -65,12 +66,13 @@ use matching::{
     Axes, Pair, Sample, apart, circumstances, design, lost, only, other_defaults, other_leaders, other_origins, pairs,
     stand_ins, voids,
 };
-pub use quorumbench_harness::figures::{Figure as Metric, Unit};
+pub use quorumbench_config::spec::figures::{Figure as Metric, Unit};
 use settings::{Difference, disjoint};
 pub(crate) use settings::{differences as changed_settings, set_described_defaults_aside};
 use statistics::{ALPHA, benjamini_hochberg, detectable_change, median, observations_needed};
 pub use statistics::{Design, least_observations};
-pub use verdict::{ComparisonVerdict, Judged};
+pub use verdict::ComparisonVerdict;
+pub(crate) use verdict::Judged;
 
 /// Comparison of two runs, point by point.
 #[derive(Clone, Debug)]
@@ -226,7 +228,7 @@ impl Comparison {
     }
 
     /// Returns true if any row is undecided, because of too few repetitions for the noise, or a disturbed machine.
-    pub fn is_inconclusive(&self) -> bool {
+    pub(crate) fn is_inconclusive(&self) -> bool {
         !self.rows.iter().all(ComparisonRow::is_decided)
     }
 }
@@ -452,7 +454,7 @@ fn judge_max_throughputs(curve: &CurvePair<'_>, threshold: f64) -> Judged {
 }
 
 /// Returns true if repeated counts agree so well that no test is needed.
-pub(crate) fn is_exact(counts: &[f64]) -> bool {
+pub fn is_exact(counts: &[f64]) -> bool {
     let [low, high] = bounds(counts.iter().copied());
     high <= low * (1.0 + MAX_EXACT_SPREAD)
 }

@@ -3,11 +3,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
+use quorumbench_config::sorting::InsertAll;
+use quorumbench_config::spec::{Key, Spec, stored_description};
+use quorumbench_config::text::{json_text, shortened};
 use quorumbench_harness::results::searched::SEARCHED;
 use quorumbench_harness::results::{Coordinates, StoredRun, THREADS, WORLD};
-use quorumbench_harness::sorting::InsertAll;
-use quorumbench_harness::spec::{Key, Spec, stored_description};
-use quorumbench_harness::text::{json_text, shortened};
 use serde::Serialize;
 use serde_json::Value as Json;
 

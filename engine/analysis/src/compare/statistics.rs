@@ -4,14 +4,14 @@
 //! and not normally distributed, so all methods use ranks or resampling.
 #![expect(clippy::disallowed_methods, reason = "the bootstrap sorts thousands of samples")]
 
-use quorumbench_harness::sorting::SharedSort;
+use quorumbench_config::sorting::SharedSort;
 
 /// Returns the two-sided p-value of the Mann-Whitney test (Mann and Whitney, *On a test of whether one of two random
 /// variables is stochastically larger than the other*, 1947): the chance that the ranks of two samples from one
 /// distribution are at least as far apart. Equal values share the mean of their ranks, and all ways to distribute
 /// these ranks are counted. The result is exact; from 60 values in both samples together, it uses the normal
 /// distribution. 1 if either sample is empty.
-pub fn mann_whitney(first: &[f64], second: &[f64]) -> f64 {
+pub(crate) fn mann_whitney(first: &[f64], second: &[f64]) -> f64 {
     let all: Vec<f64> = first.iter().chain(second).copied().collect();
     let ranks = doubled_ranks(&all);
     if all.len() < 2 * MANY { dealt_exactly(&ranks, first.len()) } else { dealt_normally(&ranks, first.len()) }
@@ -57,7 +57,7 @@ fn dealt_normally(ranks: &[usize], size: usize) -> f64 {
 /// differences are left out, as in the paper. Equal differences share the mean of their ranks, and all signs of these
 /// ranks are counted. The result is exact; from 30 differences, it uses the normal distribution. 1 without a
 /// difference.
-pub fn signed_rank(differences: &[f64]) -> f64 {
+pub(crate) fn signed_rank(differences: &[f64]) -> f64 {
     let differences: Vec<f64> = differences.iter().copied().filter(|difference| *difference != 0.0).collect();
     let sizes: Vec<f64> = differences.iter().map(|difference| difference.abs()).collect();
     let ranks = doubled_ranks(&sizes);
@@ -148,7 +148,7 @@ impl Design {
     ///
     /// # Panics
     /// If either sample is empty.
-    pub(crate) fn ratio(self, base: &[f64], new: &[f64]) -> (f64, [f64; 2]) {
+    pub fn ratio(self, base: &[f64], new: &[f64]) -> (f64, [f64; 2]) {
         if base.len().min(new.len()) < 2 {
             return (ratio(median(base), median(new)), [0.0, f64::INFINITY]);
         }
@@ -178,7 +178,7 @@ fn ratios(base: &[f64], new: &[f64]) -> impl Iterator<Item = f64> {
 
 /// Corrects p-values for multiple tests (Benjamini and Hochberg, *Controlling the false discovery rate*, 1995). Of
 /// the tests with a corrected value below q, at most a share of q is false, on average.
-pub fn benjamini_hochberg(ps: &[f64]) -> Vec<f64> {
+pub(crate) fn benjamini_hochberg(ps: &[f64]) -> Vec<f64> {
     let mut order: Vec<usize> = (0..ps.len()).collect();
     order.shared_sort_by(|&a, &b| ps[a].total_cmp(&ps[b]));
     let (mut corrected, mut least) = (vec![1.0; ps.len()], 1.0_f64);
@@ -215,7 +215,7 @@ pub fn ratio(base: f64, new: f64) -> f64 {
 ///
 /// # Panics
 /// If either sample is empty.
-pub fn ratio_interval(base: &[f64], new: &[f64]) -> [f64; 2] {
+pub(crate) fn ratio_interval(base: &[f64], new: &[f64]) -> [f64; 2] {
     let (base, new) = (drawn_medians(base), cumulative(drawn_medians(new)));
     let least = |values: &[(f64, f64)]| values.first().expect("a median").0;
     let most = |values: &[(f64, f64)]| values.last().expect("a median").0;
@@ -319,7 +319,7 @@ fn choose(count: usize, some: usize) -> f64 {
 /// An interval narrows with the square root of their number. If nothing changed, it must lie within `threshold`, with
 /// room for a median that is off by chance. If a change is already certain, it must stay significant among the
 /// `tests` that are judged together.
-pub fn observations_needed(
+pub(crate) fn observations_needed(
     design: Design,
     observations: usize,
     interval: [f64; 2],
@@ -342,7 +342,13 @@ pub fn observations_needed(
 /// Returns the smallest change that this many observations on each side detect in four of five cases, as a share: 0.1
 /// for a tenth. The change is the only one among `tests` that are judged together. Infinite if no change could be
 /// detected.
-pub fn detectable_change(design: Design, observations: usize, interval: [f64; 2], threshold: f64, tests: usize) -> f64 {
+pub(crate) fn detectable_change(
+    design: Design,
+    observations: usize,
+    interval: [f64; 2],
+    threshold: f64,
+    tests: usize,
+) -> f64 {
     let error = standard_error(design, observations, interval, tests);
     if observations < least_observations(design, tests) || !error.is_finite() {
         return f64::INFINITY;
@@ -372,7 +378,7 @@ pub fn least_observations(design: Design, tests: usize) -> usize {
 }
 
 /// Accepted chance of a false alarm.
-pub const ALPHA: f64 = 0.05;
+pub(crate) const ALPHA: f64 = 0.05;
 
 #[cfg(test)]
 mod tests {

@@ -2,9 +2,9 @@
 
 use std::collections::BTreeSet;
 
+use quorumbench_config::sorting::SharedSort;
+use quorumbench_config::text::NONE;
 use quorumbench_harness::results::StoredRun;
-use quorumbench_harness::sorting::SharedSort;
-use quorumbench_harness::text::NONE;
 
 use super::{Comparison, ComparisonRow, ComparisonVerdict, Design, lower_bounds};
 use crate::lists::grouped;

@@ -2,7 +2,7 @@
 
 use std::fmt::Write as _;
 
-use quorumbench_harness::figures::ResultKind;
+use quorumbench_config::spec::figures::ResultKind;
 use quorumbench_harness::results::StoredRun;
 
 use super::document::{ExportFile, Labels, percent_encoded};

@@ -5,11 +5,11 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use clap::{Args, ValueEnum as _};
-use quorumbench_harness::figures::Figure;
+use quorumbench_config::sorting::SharedSort;
+use quorumbench_config::spec::figures::Figure;
+use quorumbench_config::text::console::{CommandError, note, print_data};
 use quorumbench_harness::results::store::check_replaceable;
 use quorumbench_harness::results::{self, StoredRun, replace};
-use quorumbench_harness::sorting::SharedSort;
-use quorumbench_harness::text::console::{CommandError, note, print_data};
 
 use super::document::ExportFile;
 use super::tables::wide_of;

@@ -1,7 +1,7 @@
 //! Formats of services that draw charts: Bencher and github-action-benchmark.
 
+use quorumbench_config::sorting::InsertAll;
 use quorumbench_harness::results::StoredRun;
-use quorumbench_harness::sorting::InsertAll;
 use serde_json::{Map, Value as Json, json};
 
 use super::document::{ExportFile, Labels, Summary, percent_encoded, summaries};

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
-use quorumbench_harness::figures::Combine;
+use quorumbench_config::spec::figures::Combine;
 use quorumbench_harness::results::{Coordinates, StoredRun};
 use serde_json::Value as Json;
 

@@ -23,7 +23,7 @@
 //! # Ok::<(), quorumbench_harness::results::ReadError>(())
 //! ```
 
-use quorumbench_harness::figures::Figure;
+use quorumbench_config::spec::figures::Figure;
 use quorumbench_harness::results::StoredRun;
 use serde_json::{Value as Json, json};
 
@@ -38,7 +38,7 @@ mod otava;
 mod prometheus;
 mod tables;
 
-pub use document::ExportFile;
+pub(crate) use document::ExportFile;
 pub use tables::wide;
 
 /// Format of another tool.
@@ -57,16 +57,16 @@ pub enum Format {
 }
 
 /// Version of the `json` format.
-pub const EXPORT_SCHEMA: &str = "quorumbench.export/1";
+pub(crate) const EXPORT_SCHEMA: &str = "quorumbench.export/1";
 
 impl Format {
     /// Returns true if the format holds several runs. Other formats hold one.
-    pub fn takes_several(self) -> bool {
+    pub(crate) fn takes_several(self) -> bool {
         matches!(self, Self::Csv | Self::Json | Self::Otava)
     }
 
     /// Returns true if an export may consist of several files, which are written to a folder. Other formats have one file.
-    pub fn makes_several(self) -> bool {
+    pub(crate) fn makes_several(self) -> bool {
         matches!(self, Self::Hgrm | Self::GithubAction)
     }
 

@@ -3,9 +3,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use quorumbench_harness::figures::{Figure, void};
+use quorumbench_config::sorting::InsertAll;
+use quorumbench_config::spec::figures::{Figure, void};
 use quorumbench_harness::results::{Machines, StoredRun};
-use quorumbench_harness::sorting::InsertAll;
 use serde_json::Value as Json;
 
 use super::document::{ExportFile, Labels, summaries};

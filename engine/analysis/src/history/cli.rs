@@ -4,10 +4,10 @@ use std::io::{self, IsTerminal};
 use std::path::PathBuf;
 
 use clap::Args;
+use quorumbench_config::text::console::{CommandError, print};
+use quorumbench_config::text::shortened;
+use quorumbench_config::text::terminal::{self, visible, wrap};
 use quorumbench_harness::results::{RESULTS, StoredRun};
-use quorumbench_harness::text::console::{CommandError, print};
-use quorumbench_harness::text::shortened;
-use quorumbench_harness::text::terminal::{self, visible, wrap};
 use serde_json::{Value as Json, json};
 
 use super::draft::Criteria;
@@ -26,7 +26,7 @@ use crate::runs;
 use crate::verdict::{FailOn, Verdict};
 
 /// The version of `history --json`.
-pub const HISTORY_SCHEMA: &str = "quorumbench.history/1";
+pub(crate) const HISTORY_SCHEMA: &str = "quorumbench.history/1";
 
 /// Draws metrics over many runs, says where they changed, and judges the newest run.
 #[derive(Debug, Args)]

@@ -10,13 +10,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::time::{Duration, UNIX_EPOCH};
 
-use quorumbench_harness::figures::{Scale, less, more};
+use quorumbench_config::sorting::SharedSort;
+use quorumbench_config::spec::figures::{Scale, less, more};
+use quorumbench_config::spec::{duration_ns, size_bytes};
+use quorumbench_config::text::console::CommandError;
+use quorumbench_config::text::files::MAX_HISTORY;
+use quorumbench_config::text::{json_text, shortened};
 use quorumbench_harness::results::{POINT_SCHEMA, StoredRun};
-use quorumbench_harness::sorting::SharedSort;
-use quorumbench_harness::spec::{duration_ns, size_bytes};
-use quorumbench_harness::text::console::CommandError;
-use quorumbench_harness::text::files::MAX_HISTORY;
-use quorumbench_harness::text::{json_text, shortened};
 use serde::Deserialize;
 use serde_json::{Deserializer, Value as Json, json};
 

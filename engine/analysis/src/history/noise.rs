@@ -1,6 +1,6 @@
 //! Noise of a series from run to run, and the outliers in it.
 
-use quorumbench_harness::sorting::SharedSort;
+use quorumbench_config::sorting::SharedSort;
 
 use crate::compare::statistics::median;
 

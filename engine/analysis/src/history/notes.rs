@@ -2,10 +2,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use quorumbench_config::spec::figures::void;
 use quorumbench_harness::diagnosis::doubts::warned;
-use quorumbench_harness::figures::void;
-use quorumbench_harness::host::fingerprint::CARGO_PROFILE;
 use quorumbench_harness::results::StoredRun;
+use quorumbench_machines::host::fingerprint::CARGO_PROFILE;
 
 use super::changes::clusters;
 use super::readings::Reading;

@@ -5,9 +5,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use quorumbench_harness::host::fingerprint::CARGO_PROFILE;
+use quorumbench_config::sorting::InsertAll;
 use quorumbench_harness::results::{Coordinates, Machines, StoredRun, default_of};
-use quorumbench_harness::sorting::InsertAll;
+use quorumbench_machines::host::fingerprint::CARGO_PROFILE;
 
 /// Traits that separate the series of each experiment.
 pub(super) struct Places<'a> {

@@ -2,11 +2,11 @@
 
 use std::collections::BTreeMap;
 
+use quorumbench_config::sorting::{InsertAll, SharedSort};
+use quorumbench_config::spec::figures::Combine;
 use quorumbench_harness::diagnosis::warnings::BUSY_MACHINE;
-use quorumbench_harness::figures::Combine;
-use quorumbench_harness::host::Interference;
 use quorumbench_harness::results::{Coordinates, PointWarning, StoredRun, WORLD, counter_of};
-use quorumbench_harness::sorting::{InsertAll, SharedSort};
+use quorumbench_machines::host::Interference;
 use serde::Deserialize;
 use serde_json::Value as Json;
 

@@ -6,11 +6,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use quorumbench_harness::figures::Combine;
-use quorumbench_harness::host::fingerprint::CARGO_PROFILE;
+use quorumbench_config::sorting::SharedSort;
+use quorumbench_config::spec::figures::Combine;
 use quorumbench_harness::results::searched::SEARCHED;
 use quorumbench_harness::results::{SIDES, StoredRun};
-use quorumbench_harness::sorting::SharedSort;
+use quorumbench_machines::host::fingerprint::CARGO_PROFILE;
 
 use super::imported::is_imported;
 use super::levels::MIN_STEADY;

@@ -8,7 +8,7 @@ use crate::lists::listed;
 
 /// Values of one metric at one point.
 #[derive(Clone, Debug)]
-pub struct Series {
+pub(crate) struct Series {
     /// Name of the experiment.
     pub name: String,
     /// Coordinates in which the experiment's points differ, and `host` and conditions such as `faults` where runs
@@ -24,7 +24,7 @@ pub struct Series {
 
 /// Value of one run.
 #[derive(Clone, Debug, PartialEq, serde::Serialize)]
-pub struct RunValue {
+pub(crate) struct RunValue {
     /// Start time of the run, from its manifest.
     pub started: String,
     /// Commit that was measured; empty if unknown.

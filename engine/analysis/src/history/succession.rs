@@ -2,9 +2,9 @@
 
 use std::collections::BTreeMap;
 
+use quorumbench_config::sorting::SharedSort;
 use quorumbench_harness::results::StoredRun;
 use quorumbench_harness::results::searched::SEARCHED;
-use quorumbench_harness::sorting::SharedSort;
 
 use super::draft::{Criteria, Draft};
 use super::levels::MIN_STEADY;

@@ -2,9 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use quorumbench_harness::host::fingerprint::CARGO_PROFILE;
+use quorumbench_config::sorting::{InsertAll, SharedSort};
 use quorumbench_harness::results::{StoredRun, counter_of};
-use quorumbench_harness::sorting::{InsertAll, SharedSort};
+use quorumbench_machines::host::fingerprint::CARGO_PROFILE;
 
 use super::changes::{clusters, steps};
 use super::draft::{Criteria, Draft};

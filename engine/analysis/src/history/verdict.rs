@@ -32,12 +32,12 @@ pub(crate) struct Tracked {
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(crate) struct Change {
     /// Index of the first value that has changed.
-    pub(crate) at: usize,
+    pub at: usize,
     /// Index of the last value of a drift; `None` for a step.
-    pub(crate) until: Option<usize>,
-    pub(crate) from: f64,
-    pub(crate) to: f64,
-    pub(crate) is_better: bool,
+    pub until: Option<usize>,
+    pub from: f64,
+    pub to: f64,
+    pub is_better: bool,
 }
 
 /// Verdict on the newest run.

@@ -1,6 +1,6 @@
 //! Sentences about series, which the terminal, Markdown and the page share.
 
-use quorumbench_harness::sorting::SharedSort;
+use quorumbench_config::sorting::SharedSort;
 
 use super::series::{RunValue, Series, percent_text};
 use super::tracking::Tracking;

@@ -2,9 +2,9 @@
 
 use std::collections::BTreeSet;
 
+use quorumbench_config::text::joined;
 use quorumbench_harness::diagnosis::doubts::warned;
 use quorumbench_harness::results::{PointRecord, StoredRun};
-use quorumbench_harness::text::joined;
 use serde_json::Value as Json;
 
 use super::document::{Badge, BadgeLevel, REPORT_SCHEMA, ReportDocument, Section};

@@ -1,8 +1,8 @@
 //! Ranges and ticks of axes.
 
-use quorumbench_harness::figures::{Figure, Scale};
-use quorumbench_harness::sorting::SharedSort;
-use quorumbench_harness::text::{digits, short_time_text, thousands, three_digits, time_text, trimmed};
+use quorumbench_config::sorting::SharedSort;
+use quorumbench_config::spec::figures::{Figure, Scale};
+use quorumbench_config::text::{digits, short_time_text, thousands, three_digits, time_text, trimmed};
 
 use super::document::{Axis, ReportUnit};
 use crate::lists::bounds;

@@ -1,8 +1,8 @@
 //! The cells of the answer, as bars.
 
-use quorumbench_harness::figures::Figure;
-use quorumbench_harness::sorting::InsertAll;
-use quorumbench_harness::text::thousands;
+use quorumbench_config::sorting::InsertAll;
+use quorumbench_config::spec::figures::Figure;
+use quorumbench_config::text::thousands;
 
 use super::document::{Bar, BarGroup, Bars, LegendEntry, ReportUnit, Section};
 use super::doubts::Overloads;

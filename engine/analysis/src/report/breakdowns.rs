@@ -1,6 +1,6 @@
 //! Latency by region and by operation, as bars and as a table.
 
-use quorumbench_harness::figures::Figure;
+use quorumbench_config::spec::figures::Figure;
 
 use super::document::{Bar, BarGroup, Bars, Cell, Column, LegendEntry, ReportUnit, Section, Table, TableRow};
 use super::doubts::Overloads;

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use quorumbench_config::sorting::{InsertAll, SharedSort};
 use quorumbench_harness::results::{Coordinates, PointWarning, Shortfall};
-use quorumbench_harness::sorting::{InsertAll, SharedSort};
 
 use super::document::{Axis, Dot, ReportUnit, Section};
 use super::doubts::cause;

@@ -2,9 +2,9 @@
 
 use std::path::PathBuf;
 
+use quorumbench_config::sorting::SharedSort;
+use quorumbench_config::text::console::CommandError;
 use quorumbench_harness::results::{StoredRun, runs_in};
-use quorumbench_harness::sorting::SharedSort;
-use quorumbench_harness::text::console::CommandError;
 
 use super::{Report, caption, is_partial};
 use crate::compare::judgement::Request;

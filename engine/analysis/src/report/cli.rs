@@ -5,11 +5,11 @@ use std::path::{Path, PathBuf};
 use std::{fs, io};
 
 use clap::Args;
+use quorumbench_config::sorting::SharedSort;
+use quorumbench_config::text::console::{CommandError, note, print};
+use quorumbench_config::text::files::MAX_RECORD;
 use quorumbench_harness::results::store::check_replaceable;
 use quorumbench_harness::results::{self, RESULTS, StoredRun, latest_runs, runs_in};
-use quorumbench_harness::sorting::SharedSort;
-use quorumbench_harness::text::console::{CommandError, note, print};
-use quorumbench_harness::text::files::MAX_RECORD;
 use serde_json::json;
 use sha2::{Digest as _, Sha256};
 
@@ -21,7 +21,7 @@ use crate::history::cli::TrackingArgs;
 use crate::lists::listed;
 
 /// The version of `report --json`.
-pub const REPORT_FILES_SCHEMA: &str = "quorumbench.report-files/1";
+pub(crate) const REPORT_FILES_SCHEMA: &str = "quorumbench.report-files/1";
 
 /// Returns the path of the report for the run in the folder `run`.
 pub fn report_in(run: &Path) -> PathBuf {

@@ -9,7 +9,7 @@ use serde::Serialize;
 use crate::lists::{bounds, median};
 
 /// Version of the document.
-pub const REPORT_SCHEMA: &str = "quorumbench.report/1";
+pub(crate) const REPORT_SCHEMA: &str = "quorumbench.report/1";
 
 /// Whole report, in reading order. The page moves the sections with lines over a numeric axis to the front.
 #[derive(Clone, Debug, Serialize)]
@@ -263,7 +263,7 @@ pub struct Cell {
     pub shade: Option<f64>,
     /// True if too few samples support the figure.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
-    pub grey: bool,
+    pub(crate) grey: bool,
 }
 
 impl Dot {

@@ -2,13 +2,13 @@
 
 use std::collections::BTreeMap;
 
-use quorumbench_harness::figures::Figure;
+use quorumbench_config::sorting::InsertAll;
+use quorumbench_config::spec::figures::Figure;
+pub(super) use quorumbench_harness::diagnosis::warnings::OVERLOADED;
 use quorumbench_harness::results::{Coordinates, PointRecord, PointWarning, Shortfall};
-use quorumbench_harness::sorting::InsertAll;
 
 use super::document::Dot;
 use crate::points::{Group, Point};
-pub(super) use quorumbench_harness::diagnosis::warnings::OVERLOADED;
 
 /// The points of a group that do not hold their rates.
 pub(super) struct Overloads<'a> {

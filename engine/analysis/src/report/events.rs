@@ -2,11 +2,11 @@
 
 use std::collections::BTreeSet;
 
+use quorumbench_config::fault_kinds::{FaultEffect, FaultName};
+use quorumbench_config::sorting::SharedSort;
+use quorumbench_config::text::{short_time_text, thousands};
 use quorumbench_harness::cluster::OBSERVED;
-use quorumbench_harness::fault_kinds::{FaultEffect, FaultName};
 use quorumbench_harness::results::{EventLine, FaultLine, PointRecord};
-use quorumbench_harness::sorting::SharedSort;
-use quorumbench_harness::text::{short_time_text, thousands};
 
 use super::document::Mark;
 use crate::lists::listed;

@@ -1,8 +1,8 @@
 //! Tables with shaded cells: protocols side by side, and sweeps over two axes.
 
-use quorumbench_harness::figures::{COMMANDS, Figure};
+use quorumbench_config::sorting::SharedSort;
+use quorumbench_config::spec::figures::{COMMANDS, Figure};
 use quorumbench_harness::results::WORLD;
-use quorumbench_harness::sorting::SharedSort;
 
 use super::document::{Cell, Column, ReportUnit, Section, Table, TableRow};
 use super::material::Facet;

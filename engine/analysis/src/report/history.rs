@@ -1,6 +1,6 @@
 //! Page of many runs: the verdict on the newest, and a line over commits for each series, with its changes marked.
 
-use quorumbench_harness::text::joined;
+use quorumbench_config::text::joined;
 
 use super::Report;
 use super::document::{

@@ -1,8 +1,8 @@
 //! Charts of latency over throughput: response times under each load, and the load that is too much.
 
-use quorumbench_harness::figures::Figure;
-use quorumbench_harness::sorting::SharedSort;
-use quorumbench_harness::spec::MIN_ROUNDS;
+use quorumbench_config::sorting::SharedSort;
+use quorumbench_config::spec::MIN_ROUNDS;
+use quorumbench_config::spec::figures::Figure;
 
 use super::document::{Axis, ChartSeries, Dot, LegendEntry, ReportUnit, Section, range};
 use super::doubts::Overloads;

@@ -20,7 +20,7 @@
 
 use std::collections::BTreeMap;
 
-use quorumbench_harness::sorting::SharedSort;
+use quorumbench_config::sorting::SharedSort;
 use serde::Serialize;
 
 use super::document::{Chart, ChartGroup, LegendEntry};

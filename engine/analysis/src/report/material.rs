@@ -2,9 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use quorumbench_harness::figures::Figure;
+use quorumbench_config::sorting::{InsertAll, SharedSort};
+use quorumbench_config::spec::figures::Figure;
 use quorumbench_harness::results::WORLD;
-use quorumbench_harness::sorting::{InsertAll, SharedSort};
 use serde::Serialize;
 
 use super::document::LegendEntry;

@@ -11,8 +11,8 @@ use std::fmt::Write as _;
 use std::io;
 use std::path::Path;
 
+use quorumbench_config::spec::Question;
 use quorumbench_harness::results::{self, StoredRun};
-use quorumbench_harness::spec::Question;
 
 mod answer;
 mod axis;
@@ -47,6 +47,14 @@ mod tables;
 mod timeline;
 mod trials;
 
+use document::{ReportDocument, Section};
+use doubts::Overloads;
+use layout::PageLayout;
+pub use plot::Charts;
+use slo::SloLines;
+use sweep::Sweep;
+use tables::Precedence;
+
 use super::answer::{capitalized, charted, parts};
 use super::breakdowns::BREAKDOWNS;
 use super::conditions::Conditions;
@@ -55,13 +63,6 @@ use super::lines::as_markdown;
 use super::markdown::escaped;
 pub use super::points::BadLine;
 use super::points::{RUN, groups, run_names};
-use document::{ReportDocument, Section};
-use doubts::Overloads;
-use layout::PageLayout;
-pub use plot::Charts;
-use slo::SloLines;
-use sweep::Sweep;
-use tables::Precedence;
 
 /// Id of the charts of a search.
 pub const SEARCH: &str = "search";

@@ -1,9 +1,9 @@
 //! Charts of percentiles from the stored histograms, to as many nines as the samples support.
 
 use hdrhistogram::Histogram;
+use quorumbench_config::sorting::SharedSort;
 use quorumbench_harness::diagnosis::warnings::{MIN_TAIL, PERCENTILES, commands_beyond};
 use quorumbench_harness::results::{PointWarning, decode_histogram};
-use quorumbench_harness::sorting::SharedSort;
 
 use super::document::{Axis, ChartSeries, Dot, ReportUnit, Section};
 use super::doubts::OVERLOADED;

@@ -1,6 +1,6 @@
 //! A plot: one figure in each panel of an arrangement, on shared scales.
 
-use quorumbench_harness::figures::Figure;
+use quorumbench_config::spec::figures::Figure;
 
 use super::document::{Axis, Chart, ChartSeries, Dot, LegendEntry, Mark};
 use super::material::ChartCoordinate;

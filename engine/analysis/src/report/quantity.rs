@@ -1,8 +1,8 @@
 //! Axes of a run whose values are numbers, and lines along them.
 
-use quorumbench_harness::sorting::SharedSort;
-use quorumbench_harness::spec::duration_ns;
-use quorumbench_harness::spec::keys::value::AUTO;
+use quorumbench_config::sorting::SharedSort;
+use quorumbench_config::spec::duration_ns;
+use quorumbench_config::spec::keys::value::AUTO;
 
 use super::document::{Axis, ChartSeries, Dot, LegendEntry, ReportUnit};
 use super::material::{Arrangement, ChartCoordinate, Direction, Line};

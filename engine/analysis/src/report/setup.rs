@@ -1,8 +1,8 @@
 //! Conditions of the runs: warnings, the config with its defaults, the host, and the doctor's findings.
 
+use quorumbench_config::sorting::InsertAll;
+use quorumbench_config::spec::{Spec, stored_description};
 use quorumbench_harness::results::StoredRun;
-use quorumbench_harness::sorting::InsertAll;
-use quorumbench_harness::spec::{Spec, stored_description};
 use serde_json::Value as Json;
 
 use super::document::{Cell, Column, ReportUnit, Section, Table, TableRow};

@@ -1,7 +1,7 @@
 //! The note below a plot: what its signs mean, and which lines cover each other.
 
+use quorumbench_config::text::joined;
 use quorumbench_harness::results::PointWarning;
-use quorumbench_harness::text::joined;
 
 use super::document::{Chart, Dot, LegendEntry};
 use super::doubts::OVERLOADED;

@@ -1,6 +1,6 @@
 //! The limits of an SLO, as lines in the charts of their metrics.
 
-use quorumbench_harness::figures::Figure;
+use quorumbench_config::spec::figures::Figure;
 use quorumbench_harness::results::StoredRun;
 use serde::Serialize;
 

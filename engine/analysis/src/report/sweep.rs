@@ -2,10 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use quorumbench_harness::figures::{Figure, Scale};
+use quorumbench_config::sorting::SharedSort;
+use quorumbench_config::spec::Question;
+use quorumbench_config::spec::figures::{Figure, Scale};
 use quorumbench_harness::results::Coordinates;
-use quorumbench_harness::sorting::SharedSort;
-use quorumbench_harness::spec::Question;
 
 use super::document::{Axis, ChartSeries, Dot, LegendEntry, ReportUnit, Section};
 use super::doubts::{OVERLOADED, Overloads};

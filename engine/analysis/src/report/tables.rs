@@ -1,10 +1,10 @@
 //! Tables of figures, with a row for each point or fault.
 
+use quorumbench_config::sorting::SharedSort;
+use quorumbench_config::spec::figures::{self, Figure, IN_REPORTS};
+use quorumbench_config::text::joined;
 use quorumbench_harness::family;
-use quorumbench_harness::figures::{self, Figure, IN_REPORTS};
 use quorumbench_harness::results::PointWarning;
-use quorumbench_harness::sorting::SharedSort;
-use quorumbench_harness::text::joined;
 
 use super::document::{Cell, Column, ReportUnit, Section, Table, TableRow};
 use crate::lists::listed;

@@ -11,8 +11,8 @@ use std::fs::File;
 use std::io;
 use std::path::Path;
 
+use quorumbench_config::text::files::{MAX_RECORD, is_absent};
 use quorumbench_harness::results::{PointRecord, Steps, StoredRun};
-use quorumbench_harness::text::files::{MAX_RECORD, is_absent};
 use quorumbench_node::measure::INTERVAL_NS;
 use serde::Deserialize;
 use serde_json::Value as Json;

@@ -1,9 +1,9 @@
 //! Curves for a terminal: plots of latency over throughput, and a row for each curve.
 
-use quorumbench_harness::figures::Figure;
-use quorumbench_harness::text::console::has_colours;
-use quorumbench_harness::text::terminal::{self, Column, visible, wrap};
-use quorumbench_harness::text::{NONE, rate_text, thousands};
+use quorumbench_config::spec::figures::Figure;
+use quorumbench_config::text::console::has_colours;
+use quorumbench_config::text::terminal::{self, Column, visible, wrap};
+use quorumbench_config::text::{NONE, rate_text, thousands};
 
 use super::doubts::in_brief;
 use super::plot::{Line, MAX_LINES, plot};

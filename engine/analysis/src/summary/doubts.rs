@@ -2,12 +2,12 @@
 
 use std::fmt::Write as _;
 
+use quorumbench_config::spec::figures::Figure;
+use quorumbench_config::text::prefix;
+use quorumbench_config::text::terminal::wrap;
 use quorumbench_harness::diagnosis::warnings::{GENERATOR_LIMITED, NOT_LINEARIZABLE, UNCHECKED};
 use quorumbench_harness::family::{self, Checked};
-use quorumbench_harness::figures::Figure;
 use quorumbench_harness::results::{Percentiles, PointRecord, PointWarning, WORLD};
-use quorumbench_harness::text::prefix;
-use quorumbench_harness::text::terminal::wrap;
 
 use crate::lists::{grouped, listed};
 use crate::points::{Group, Point};

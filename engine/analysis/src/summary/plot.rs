@@ -6,9 +6,9 @@
 use std::collections::BTreeSet;
 use std::ops::Range;
 
-use quorumbench_harness::text::console::{COLOURS, NO_COLOUR};
-use quorumbench_harness::text::terminal::fill;
-use quorumbench_harness::text::{short_time_text, three_digits};
+use quorumbench_config::text::console::{COLOURS, NO_COLOUR};
+use quorumbench_config::text::terminal::fill;
+use quorumbench_config::text::{short_time_text, three_digits};
 
 /// Most lines of a plot.
 pub(super) const MAX_LINES: usize = COLOURS.len();

@@ -2,11 +2,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use quorumbench_harness::figures::{Figure, IN_REPORTS, Needs, Scale, Table};
+use quorumbench_config::sorting::SharedSort;
+use quorumbench_config::spec::figures::{Figure, IN_REPORTS, Needs, Scale, Table};
+use quorumbench_config::text::terminal::{self, Column, wrap};
+use quorumbench_config::text::{NONE, percent_text, two_digits};
 use quorumbench_harness::results::{Leaders, WORLD};
-use quorumbench_harness::sorting::SharedSort;
-use quorumbench_harness::text::terminal::{self, Column, wrap};
-use quorumbench_harness::text::{NONE, percent_text, two_digits};
 
 use super::doubts::{Doubts, Marks};
 use crate::estimate::{Estimate, reach};

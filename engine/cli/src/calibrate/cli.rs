@@ -6,11 +6,12 @@ use std::sync::atomic::AtomicBool;
 use std::time::{Duration, Instant};
 
 use clap::Args;
-use quorumbench_harness::sorting::SharedSort;
-use quorumbench_harness::spec::{Point, Spec, duration_text, rounded, size_text};
-use quorumbench_harness::text::console::{CommandError, exit, note, print, say, stop_on_signals};
-use quorumbench_harness::text::terminal::visible;
-use quorumbench_harness::{cluster, host};
+use quorumbench_config::sorting::SharedSort;
+use quorumbench_config::spec::{Point, Spec, duration_text, rounded, size_text};
+use quorumbench_config::text::console::{CommandError, exit, note, print, say, stop_on_signals};
+use quorumbench_config::text::terminal::visible;
+use quorumbench_harness::cluster;
+use quorumbench_machines::host;
 
 use super::disk::{DiskCosts, HELD_OUT_BYTES};
 use super::fit::{Costs, NAMES, Sample, fit};

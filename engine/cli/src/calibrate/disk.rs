@@ -5,8 +5,8 @@ use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use hdrhistogram::Histogram;
-use quorumbench_harness::host::disk::{self, Disk, Probed};
-use quorumbench_harness::spec::{Point, SyncTimes, rounded};
+use quorumbench_config::spec::{Point, SyncTimes, rounded};
+use quorumbench_machines::host::disk::{self, Disk, Probed};
 use quorumbench_node::measure::histogram;
 use quorumbench_node::virtual_time::disk::{Disk as Model, Written};
 use quorumbench_protocols::{Lsn, Nanos, Prng};

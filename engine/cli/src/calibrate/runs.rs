@@ -2,8 +2,8 @@
 
 use std::sync::atomic::AtomicBool;
 
+use quorumbench_config::spec::{Arrival, Point, Spec, SpecError};
 use quorumbench_harness::cluster::{self, DriveError, Extras, NodeRole};
-use quorumbench_harness::spec::{Arrival, Point, Spec, SpecError};
 
 use super::fit::Sample;
 

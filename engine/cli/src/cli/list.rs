@@ -4,13 +4,13 @@ use std::fmt::Write as _;
 use std::path::{Path, PathBuf};
 
 use clap::Args;
-use quorumbench_harness::bundled::{self, BundledConfig};
+use quorumbench_config::bundled::{self, BundledConfig};
+use quorumbench_config::spec::figures::{self, Figure};
+use quorumbench_config::spec::{BundledSystem, keys::reference, question};
+use quorumbench_config::text::console::{CommandError, print};
+use quorumbench_config::text::terminal::{width, wrap};
+use quorumbench_config::text::{program, shell_word};
 use quorumbench_harness::diagnosis::doubts::{reference as warnings, warning_kinds};
-use quorumbench_harness::figures::{self, Figure};
-use quorumbench_harness::spec::{BundledSystem, keys::reference, question};
-use quorumbench_harness::text::console::{CommandError, print};
-use quorumbench_harness::text::terminal::{width, wrap};
-use quorumbench_harness::text::{program, shell_word};
 
 use crate::run::systems::SystemArgs;
 

@@ -6,8 +6,8 @@ use std::io;
 use clap::builder::PossibleValuesParser;
 use clap::{Command, ValueEnum};
 use clap_mangen::Man;
-use quorumbench_harness::bundled::{BundledConfig, CONFIGS};
-use quorumbench_harness::text::program;
+use quorumbench_config::bundled::{BundledConfig, CONFIGS};
+use quorumbench_config::text::program;
 
 /// A shell that has completions.
 #[derive(Clone, Copy, Debug, ValueEnum)]

@@ -2,9 +2,9 @@
 
 use std::time::{Duration, Instant};
 
+use quorumbench_config::text::{thousands, time_text};
 use quorumbench_harness::cluster::Phase;
 use quorumbench_harness::runner::observer::Planned;
-use quorumbench_harness::text::{thousands, time_text};
 use quorumbench_node::measure::live::Figures;
 
 /// Status of a run, as displays show it.

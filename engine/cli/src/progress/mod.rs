@@ -5,12 +5,12 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
+use quorumbench_config::spec::figures::{Figure, ResultKind, Unit};
+use quorumbench_config::text::console::{note, shown};
+use quorumbench_config::text::terminal::{line_width, width, wrap};
+use quorumbench_config::text::{percent_text, precision_line, prefix, thousands};
 use quorumbench_harness::cluster::Phase;
-use quorumbench_harness::figures::{Figure, ResultKind, Unit};
 use quorumbench_harness::runner::observer::is_same_cause;
-use quorumbench_harness::text::console::{note, shown};
-use quorumbench_harness::text::terminal::{line_width, width, wrap};
-use quorumbench_harness::text::{percent_text, precision_line, prefix, thousands};
 use quorumbench_node::measure::live::{Gauge, Live};
 use serde_json::Value as Json;
 
@@ -19,10 +19,10 @@ pub(crate) mod metrics;
 #[cfg(feature = "tui")]
 pub(crate) mod tui;
 
-pub(crate) use forecast::{Forecast, Status};
-pub(crate) use quorumbench_harness::runner::observer::{Observer, Planned};
-
+pub(crate) use forecast::Forecast;
+pub(crate) use forecast::Status;
 use metrics::Metrics;
+pub(crate) use quorumbench_harness::runner::observer::{Observer, Planned};
 #[cfg(feature = "tui")]
 use tui::Screen;
 
@@ -345,8 +345,9 @@ fn figures_text(line: &Json) -> String {
 
 #[cfg(test)]
 mod tests {
-    use super::*;
     use quorumbench_node::measure::live::Figures;
+
+    use super::*;
 
     #[test]
     fn the_bar_keeps_time_and_speed_at_80_columns() {

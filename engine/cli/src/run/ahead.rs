@@ -7,9 +7,9 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use crossbeam::channel::{Receiver, Sender, unbounded};
+use quorumbench_config::spec::{Point, Run};
 use quorumbench_harness::cluster::Footprint;
-use quorumbench_harness::host;
-use quorumbench_harness::spec::{Point, Run};
+use quorumbench_machines::host;
 
 /// The results of a list of tasks, which other threads compute. `P` is the progress of a task, and `T` its result.
 pub(crate) struct Ahead<'a, P, T> {

@@ -1,6 +1,6 @@
 //! Decides whether a run is checked, and refuses a check that could not work.
 
-use quorumbench_harness::spec::{MachineName, Point, Spec};
+use quorumbench_config::spec::{MachineName, Point, Spec};
 
 /// Returns true if a config is checked without `--check`: it writes to an outside system that has faults, or to a running cluster,
 /// where one may happen at any time. A failover that loses writes would otherwise pass. All points are then checked, so that they

@@ -9,18 +9,29 @@ use std::sync::atomic::AtomicBool;
 use std::time::{Instant, SystemTime};
 
 use clap::{ArgGroup, Args};
-use quorumbench_harness::figures::Needs;
-use quorumbench_harness::host::doctor::Watch;
-use quorumbench_harness::host::measured_commit;
-use quorumbench_harness::remote::pass_to_children;
+use quorumbench_analysis::compare::cli::{gate, metric, percent};
+use quorumbench_analysis::compare::judgement::Request;
+use quorumbench_analysis::compare::{
+    Build, Design, InterleaveError, InterleaveFailure, Interleaving, Metric, SIDES, UntilKnown, end_with_conductor,
+    interleave_rates, least_observations, store_failure,
+};
+use quorumbench_analysis::limits::Limits;
+use quorumbench_analysis::verdict::{FailOn, Failure, Verdict};
+use quorumbench_config::bundled;
+use quorumbench_config::spec::figures::Needs;
+use quorumbench_config::spec::keys::RATE;
+use quorumbench_config::spec::{CounterName, Point, Spec};
+use quorumbench_config::text::console::{CommandError, exit, note, print, say, stop_on_signals, typed};
+use quorumbench_config::text::terminal;
+use quorumbench_harness::cluster;
+use quorumbench_harness::results;
 use quorumbench_harness::results::{ReadError, StoredRun};
-use quorumbench_harness::spec::keys::RATE;
-use quorumbench_harness::spec::{CounterName, Point, Spec};
-use quorumbench_harness::systems::WrittenKeys;
-use quorumbench_harness::text::console::{CommandError, exit, note, print, say, stop_on_signals, typed};
-use quorumbench_harness::text::terminal;
-use quorumbench_harness::{bundled, cluster, results, systems};
+use quorumbench_machines::host::doctor::Watch;
+use quorumbench_machines::host::measured_commit;
+use quorumbench_machines::remote::pass_to_children;
 use quorumbench_simulator::{lacks, try_out};
+use quorumbench_systems as systems;
+use quorumbench_systems::WrittenKeys;
 
 use super::hosts::{HostsArgs, settle_tcp};
 use super::output::{Form, draw, places_text, show};
@@ -30,14 +41,6 @@ use super::systems::SystemArgs;
 use super::{Experiment, Finished, StoppedRun, check, notes, rates};
 use crate::progress::metrics::{self, Metrics};
 use crate::progress::{self, Progress};
-use quorumbench_analysis::compare::cli::{gate, metric, percent};
-use quorumbench_analysis::compare::judgement::Request;
-use quorumbench_analysis::compare::{
-    Build, Design, InterleaveError, InterleaveFailure, Interleaving, Metric, SIDES, UntilKnown, end_with_conductor,
-    interleave_rates, least_observations, store_failure,
-};
-use quorumbench_analysis::limits::Limits;
-use quorumbench_analysis::verdict::{FailOn, Failure, Verdict};
 
 /// Runs experiments: progress while they run, a table at the end, results on disk.
 #[derive(Debug, Args)]

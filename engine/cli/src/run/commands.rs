@@ -3,13 +3,13 @@
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 
+use quorumbench_config::spec::settings::byzantine::ByzantineName;
+use quorumbench_config::spec::{Placement, Point, Spec, curve_id};
 use quorumbench_harness::check::witness::{Claim, Trace, WitnessViolation};
 use quorumbench_harness::cluster::{self, Connections, DriveError, Extras, Measured, Phase};
 use quorumbench_harness::diagnosis::doubts::Repetition;
 use quorumbench_harness::diagnosis::warnings::{LIVELOCK, NOT_LINEARIZABLE, NOTHING_PROMISED, UNCHECKED, VIOLATED};
 use quorumbench_harness::family::{self, Findings};
-use quorumbench_harness::host;
-use quorumbench_harness::host::instructions::Instructions;
 use quorumbench_harness::results::searched::SearchedCurve;
 use quorumbench_harness::results::{
     Bottleneck, ByOperation, ByRegion, FamilyParts, OwnCount, PointRecord, PointWarning, Resource, StorageStats,
@@ -18,8 +18,8 @@ use quorumbench_harness::runner::Runner;
 use quorumbench_harness::runner::finished::{Finished, RunError};
 use quorumbench_harness::runner::job::{Experiment, Job, PointRun};
 use quorumbench_harness::runner::references::References;
-use quorumbench_harness::spec::settings::byzantine::ByzantineName;
-use quorumbench_harness::spec::{Placement, Point, Spec, curve_id};
+use quorumbench_machines::host;
+use quorumbench_machines::host::instructions::Instructions;
 use quorumbench_node::measure::live::Live;
 use serde::Deserialize;
 use serde_json::Value as Json;
@@ -32,7 +32,7 @@ pub(super) fn runner_of(point: &Point) -> &'static dyn Runner {
 }
 
 /// Returns whether a point has clients and a cluster in virtual time. Such a point takes one core, and others do not disturb it.
-pub(crate) fn is_virtual(point: &Point) -> bool {
+pub fn is_virtual(point: &Point) -> bool {
     point.is_virtual() && family::families().all(|family| (family.runner)(point).is_none())
 }
 

@@ -1,7 +1,7 @@
 //! The description of protocols from elsewhere in a manifest.
 
-use quorumbench_harness::spec::{DescriptionFile, Point, ProtocolName};
-use quorumbench_harness::text::program;
+use quorumbench_config::spec::{DescriptionFile, Point, ProtocolName};
+use quorumbench_config::text::program;
 use serde::Deserialize;
 use serde_json::{Value as Json, json};
 

@@ -1,13 +1,13 @@
 //! Option `--hosts` of the commands that measure: connects to the hosts, and picks the points that can run there.
 
 use clap::Args;
+use quorumbench_config::sorting::SharedSort;
+use quorumbench_config::spec::{Placement, Point, Run, Spec, TransportName};
+use quorumbench_config::text::console::{CommandError, note, print};
 use quorumbench_harness::cluster;
-use quorumbench_harness::host::doctor::cli::DoctorArgs;
-use quorumbench_harness::remote::{self, Connected, HostList};
-use quorumbench_harness::sorting::SharedSort;
-use quorumbench_harness::spec::{Placement, Point, Run, Spec, TransportName};
-use quorumbench_harness::systems::try_hosts;
-use quorumbench_harness::text::console::{CommandError, note, print};
+use quorumbench_machines::host::doctor::cli::DoctorArgs;
+use quorumbench_machines::remote::{self, Connected, HostList};
+use quorumbench_systems::try_hosts;
 use serde_json::Value as Json;
 
 const TESTING_LINKS: &str = "testing the links between the hosts";

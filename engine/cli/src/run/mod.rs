@@ -4,21 +4,22 @@ use std::path::{Path, PathBuf};
 use std::sync::atomic::AtomicBool;
 use std::time::{Instant, SystemTime};
 
+use quorumbench_config::bundled;
+use quorumbench_config::spec::{CounterName, Emulation, Mover, Placement, Point, TransportName, question};
+use quorumbench_config::text::shortened;
 use quorumbench_harness::cluster::{self, DriveError};
-use quorumbench_harness::host::doctor::Watch;
-use quorumbench_harness::host::fingerprint::{fingerprint_hash, fingerprint_of};
 use quorumbench_harness::results::RunDir;
 use quorumbench_harness::runner::references::References;
-use quorumbench_harness::spec::{CounterName, Emulation, Mover, Placement, Point, TransportName, question};
-use quorumbench_harness::text::shortened;
-use quorumbench_harness::{bundled, host};
+use quorumbench_machines::host;
+use quorumbench_machines::host::doctor::Watch;
+use quorumbench_machines::host::fingerprint::{fingerprint_hash, fingerprint_of};
 use quorumbench_transports::uring;
 use serde_json::{Value as Json, json};
 
 pub(crate) mod ahead;
 mod allocator;
 pub(crate) mod check;
-pub(crate) mod cli;
+pub mod cli;
 mod commands;
 pub(crate) mod external;
 mod guests;
@@ -31,23 +32,25 @@ mod plan;
 mod rate_search;
 mod rates;
 mod resume;
-pub(crate) mod search;
+pub mod search;
 mod sweep;
 pub(crate) mod systems;
 
-pub(crate) use commands::is_virtual;
-pub(crate) use notes::{notes, search_notes};
+pub use commands::is_virtual;
+pub use notes::notes;
+pub(crate) use notes::search_notes;
 use order::{RunOrder, SHARED_SEEDS, SORTED_SEEDS};
 pub(crate) use plan::commands_text;
-pub use quorumbench_harness::results::store::ResumeError;
-pub use quorumbench_harness::runner::finished::{FailedPoint, Finished, RunError};
-pub use quorumbench_harness::runner::job::Experiment;
-pub use quorumbench_harness::runner::observer::{NoObserver, Observer};
-use resume::StoppedRun;
-use sweep::{Sweep, described_points, hosts_of};
-
 use quorumbench_analysis::answer::IGNORED;
 use quorumbench_analysis::limits::Limit;
+pub(crate) use quorumbench_harness::results::store::ResumeError;
+pub use quorumbench_harness::runner::finished::Finished;
+pub(crate) use quorumbench_harness::runner::finished::RunError;
+pub use quorumbench_harness::runner::job::Experiment;
+pub use quorumbench_harness::runner::observer::NoObserver;
+pub(crate) use quorumbench_harness::runner::observer::Observer;
+use resume::StoppedRun;
+use sweep::{Sweep, described_points, hosts_of};
 
 /// Runs every point, after finding the rates if `load.rate` is `auto`. Points that cannot be measured are skipped and listed in
 /// [`Finished::failed`]. Setting `interrupted` ends the run after cleaning up; finished points stay on disk.
@@ -137,7 +140,7 @@ fn check_counter(points: &[Point]) -> Result<CounterName, DriveError> {
 }
 
 /// Describes the machine that `points` run on, or all of their hosts as one.
-pub(crate) fn described(points: &[Point]) -> Json {
+pub fn described(points: &[Point]) -> Json {
     hosts_of(points).map_or_else(host::describe, |hosts| hosts.description())
 }
 
@@ -181,10 +184,11 @@ fn manifest(experiment: &Experiment<'_>, points: &[Point], watch: &Watch) -> Jso
 
 #[cfg(test)]
 mod tests {
-    use super::*;
+    use quorumbench_config::spec::{ProtocolName, Spec};
     use quorumbench_harness::runner::job::PointRun;
     use quorumbench_harness::runner::references::without_protocol;
-    use quorumbench_harness::spec::{ProtocolName, Spec};
+
+    use super::*;
 
     fn spec() -> Spec {
         let text = "name = \"x\"\n[cluster]\nprotocol = [\"raft\", \"echo\", \"star\"]\n[load]\nrate = [10, 20, 30]\n[run]\nrepetitions = 4";

@@ -2,13 +2,14 @@
 
 use std::io::ErrorKind;
 
-use quorumbench_harness::figures::Needs;
-use quorumbench_harness::spec::{Emulation, Placement, Point, Spec};
-use quorumbench_harness::{family, remote};
+use quorumbench_config::spec::figures::Needs;
+use quorumbench_config::spec::{Emulation, Placement, Point, Spec};
+use quorumbench_harness::family;
+use quorumbench_machines::remote;
 use quorumbench_transports::socket;
 
 /// Returns the notes for the manifest and the terminal, a line each.
-pub(crate) fn notes(spec: &Spec) -> Vec<String> {
+pub fn notes(spec: &Spec) -> Vec<String> {
     shared_notes(spec).chain(family::families().flat_map(|family| (family.run_notes)(spec))).collect()
 }
 

@@ -4,17 +4,17 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::time::Duration;
 
+use quorumbench_analysis::amount;
+use quorumbench_config::sorting::SharedSort;
+use quorumbench_config::spec::{Key, Kind, MAX_ROUNDS, Point, ProtocolName, Run, Spec};
 use quorumbench_harness::results::searched::SEARCHED;
 use quorumbench_harness::runner::job::PointRun;
 use quorumbench_harness::runner::references::without_protocol;
-use quorumbench_harness::sorting::SharedSort;
-use quorumbench_harness::spec::{Key, Kind, MAX_ROUNDS, Point, ProtocolName, Run, Spec};
-use quorumbench_harness::systems;
 use quorumbench_protocols::Prng;
+use quorumbench_systems as systems;
 use serde_json::{Map, Value as Json};
 
 use super::commands::is_virtual;
-use quorumbench_analysis::amount;
 
 /// Key of a manifest whose points in virtual time share their seeds. Otherwise each point has its own.
 pub(super) const SHARED_SEEDS: &str = "shared_seeds";

@@ -4,18 +4,6 @@ use std::env;
 use std::fmt::Write as _;
 use std::path::Path;
 
-use quorumbench_harness::diagnosis::warnings::PARTIAL;
-use quorumbench_harness::figures::Figure;
-use quorumbench_harness::remote;
-use quorumbench_harness::results::searched::SEARCHED;
-use quorumbench_harness::results::{PointWarning, RUN_SCHEMA, StoredRun, read_manifest};
-use quorumbench_harness::spec::Spec;
-use quorumbench_harness::text::console::{CommandError, note, print, print_coloured, say};
-use quorumbench_harness::text::program;
-use quorumbench_harness::text::terminal::{self, wrap};
-use serde_json::{Value as Json, json};
-
-use super::{Finished, RunError, systems};
 use quorumbench_analysis::answer::{Answer, IGNORED};
 use quorumbench_analysis::compare::judgement::Request;
 use quorumbench_analysis::limits::Limits;
@@ -25,6 +13,18 @@ use quorumbench_analysis::report::cli::{report_in, write};
 use quorumbench_analysis::safety::VIOLATION;
 use quorumbench_analysis::summary::{Summary, plots_and_checks};
 use quorumbench_analysis::verdict::{Failure, Verdict};
+use quorumbench_config::spec::Spec;
+use quorumbench_config::spec::figures::Figure;
+use quorumbench_config::text::console::{CommandError, note, print, print_coloured, say};
+use quorumbench_config::text::program;
+use quorumbench_config::text::terminal::{self, wrap};
+use quorumbench_harness::diagnosis::warnings::PARTIAL;
+use quorumbench_harness::results::searched::SEARCHED;
+use quorumbench_harness::results::{PointWarning, RUN_SCHEMA, StoredRun, read_manifest};
+use quorumbench_machines::remote;
+use serde_json::{Value as Json, json};
+
+use super::{Finished, RunError, systems};
 
 /// The form in which the results of a run are printed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -204,8 +204,9 @@ fn report_failure(finished: &Finished, verdict: &Verdict) {
 
 #[cfg(test)]
 mod tests {
-    use super::*;
     use quorumbench_harness::check::witness::{Applied, WitnessViolation};
+
+    use super::*;
 
     fn nothing(failure: Option<RunError>) -> Finished {
         Finished { failure, ..Finished::new(Path::new("x"), 1) }

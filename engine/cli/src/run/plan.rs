@@ -3,20 +3,20 @@
 use std::fmt::Write as _;
 use std::time::{Duration, Instant};
 
+use quorumbench_analysis::limits::{Limit, Limits};
+use quorumbench_config::sorting::SharedSort;
+use quorumbench_config::spec::{Placement, Point, Run, Spec, StoppingRule, duration_text};
+use quorumbench_config::text::terminal::{fill, visible, wrap};
+use quorumbench_config::text::{joined, share_text};
 use quorumbench_harness::cluster::CpuLayout;
-use quorumbench_harness::host::core_ids;
-use quorumbench_harness::sorting::SharedSort;
-use quorumbench_harness::spec::{Placement, Point, Run, Spec, StoppingRule, duration_text};
-use quorumbench_harness::systems::described_commands;
-use quorumbench_harness::text::terminal::{fill, visible, wrap};
-use quorumbench_harness::text::{joined, share_text};
+use quorumbench_machines::host::core_ids;
+use quorumbench_systems::described_commands;
 use serde_json::{Map, Value as Json};
 
 use super::commands::runner_of;
 use super::order::{first_rounds, lasts};
 use super::rate_search;
 use super::rates::USUAL_RATES;
-use quorumbench_analysis::limits::{Limit, Limits};
 
 /// Returns a summary for one screen: the settings that are not the defaults, and where the nodes go. `on_hosts` has the places
 /// of each point, and is empty without `--hosts`.

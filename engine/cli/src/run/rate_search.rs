@@ -13,19 +13,19 @@ use std::io;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
+use quorumbench_analysis::compare::statistics::median;
+use quorumbench_config::spec::{Arrival, CurveRates, Point, Run, Spec};
+use quorumbench_config::text::console::note;
+use quorumbench_config::text::thousands;
 use quorumbench_harness::cluster::{self, DriveError, Extras, Measured};
 use quorumbench_harness::diagnosis::doubts::Repetition;
 use quorumbench_harness::results::searched::{Probe, SearchedCurve};
 use quorumbench_harness::results::{PointRecord, Shortfall};
 use quorumbench_harness::runner::Prober;
-use quorumbench_harness::spec::{Arrival, CurveRates, Point, Run, Spec};
-use quorumbench_harness::systems::{self, SharedClusters};
-use quorumbench_harness::text::console::note;
-use quorumbench_harness::text::thousands;
+use quorumbench_systems::{self as systems, SharedClusters};
 
 use super::commands::runner_of;
 use super::ladder::{self, DOUBLE, SATURATING, STEPS, Search};
-use quorumbench_analysis::compare::statistics::median;
 
 /// Searches the curve that a point of `spec` stands for. `probing` receives the rate of the current probe, every few milliseconds.
 pub(super) fn search_rates(

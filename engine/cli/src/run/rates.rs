@@ -16,20 +16,20 @@
 
 use std::sync::atomic::AtomicBool;
 
+use quorumbench_analysis::gaps::{Gap, Wanted};
+use quorumbench_config::spec::figures::Figure;
+use quorumbench_config::spec::{CurveRates, Point, Run, Spec};
+use quorumbench_config::text::three_digits;
 use quorumbench_harness::cluster::DriveError;
-use quorumbench_harness::figures::Figure;
 use quorumbench_harness::results::Shortfall;
 use quorumbench_harness::results::searched::SearchedCurve;
 use quorumbench_harness::runner::finished::RunError;
-use quorumbench_harness::spec::{CurveRates, Point, Run, Spec};
-use quorumbench_harness::text::three_digits;
 use serde_json::json;
 
 use super::ahead::{Ahead, threads_for};
 use super::ladder::{self, SATURATING};
 use super::rate_search::{self, search_rates};
 use crate::progress::SearchProgress;
-use quorumbench_analysis::gaps::{Gap, Wanted};
 
 /// Usual number of rates of a curve.
 pub(super) const USUAL_RATES: u32 = 10;

@@ -4,13 +4,14 @@ use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::time::{Instant, SystemTime};
 
-use quorumbench_harness::host::doctor::{doubts, findings_of};
-use quorumbench_harness::host::fingerprint::differences_to;
-use quorumbench_harness::host::scratch;
+use quorumbench_analysis::compare::INTERLEAVED;
+use quorumbench_config::spec::{Point, Spec};
 use quorumbench_harness::results::searched::SEARCHED;
 use quorumbench_harness::results::{ReadError, RunDir, read_lines, read_manifest};
 use quorumbench_harness::runner::job::PointRun;
-use quorumbench_harness::spec::{Point, Spec};
+use quorumbench_machines::host::doctor::{doubts, findings_of};
+use quorumbench_machines::host::fingerprint::differences_to;
+use quorumbench_machines::host::scratch;
 use serde::Deserialize;
 use serde_json::{Value as Json, json};
 
@@ -18,7 +19,6 @@ use super::commands::runner_of;
 use super::order::{RunOrder, first_rounds, rounds_in};
 use super::sweep::{LOGS, Sweep, points_in};
 use super::{Experiment, Finished, Observer, References, ResumeError, described, guests, watch};
-use quorumbench_analysis::compare::INTERLEAVED;
 
 /// Stored run that may be unfinished: [`open`](Self::open) it, see whether it is [finished](Self::finished), and
 /// [reopen](Self::reopen) it if not. It keeps the config, overrides and seeds of its manifest.

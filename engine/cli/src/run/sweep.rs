@@ -6,18 +6,24 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
+use quorumbench_analysis::answer::precisions;
+use quorumbench_analysis::gaps::{Wanted, gaps};
+use quorumbench_analysis::limits::{Limit, Limits, wanted_trials};
+use quorumbench_analysis::ratios::next_check;
+use quorumbench_analysis::safety::VIOLATION;
+use quorumbench_analysis::uncertain_rates::UncertainRates;
+use quorumbench_config::spec::figures::described_figures;
+use quorumbench_config::spec::{MIN_ROUNDS, Placement, Point, Run, Spec, StoppingRule};
+use quorumbench_config::text::json_text;
 use quorumbench_harness::cluster::Phase;
-use quorumbench_harness::figures::described_figures;
-use quorumbench_harness::host::doctor::Watch;
-use quorumbench_harness::remote::{self, Hosts};
 use quorumbench_harness::results::searched::SEARCHED;
 use quorumbench_harness::results::{Ending, RunDir, StoredRun};
 use quorumbench_harness::runner::finished::{Finished, RunError};
 use quorumbench_harness::runner::job::{Experiment, Job, PointRun, WantedTrials};
 use quorumbench_harness::runner::references::References;
-use quorumbench_harness::spec::{MIN_ROUNDS, Placement, Point, Run, Spec, StoppingRule};
-use quorumbench_harness::systems::{self, SharedClusters};
-use quorumbench_harness::text::json_text;
+use quorumbench_machines::host::doctor::Watch;
+use quorumbench_machines::remote::{self, Hosts};
+use quorumbench_systems::{self as systems, SharedClusters};
 use serde_json::{Value as Json, json};
 
 use super::ahead::{Ahead, threads_for};
@@ -26,12 +32,6 @@ use super::hosts::run_of;
 use super::order::{RunOrder, first_rounds, lasts, rounds_in};
 use super::rates;
 use crate::progress::{Observer, Planned, SearchProgress};
-use quorumbench_analysis::answer::precisions;
-use quorumbench_analysis::gaps::{Wanted, gaps};
-use quorumbench_analysis::limits::{Limit, Limits, wanted_trials};
-use quorumbench_analysis::ratios::next_check;
-use quorumbench_analysis::safety::VIOLATION;
-use quorumbench_analysis::uncertain_rates::UncertainRates;
 
 /// Open run, with the points that are left to measure. [`search_rates`](Self::search_rates) it, and then [`run`](Self::run) it.
 pub(super) struct Sweep<'a> {

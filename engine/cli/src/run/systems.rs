@@ -6,13 +6,14 @@ use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use clap::Args;
+use quorumbench_config::bundled;
+use quorumbench_config::spec::{DescriptionFile, ProtocolName, Spec, names_protocol, stored_description};
+use quorumbench_config::text::console::{CommandError, note};
+use quorumbench_config::text::shell_word;
 use quorumbench_harness::runner::finished::RunError;
 use quorumbench_harness::runner::job::Experiment;
 use quorumbench_harness::runner::observer::Observer;
-use quorumbench_harness::spec::{DescriptionFile, ProtocolName, Spec, names_protocol, stored_description};
-use quorumbench_harness::text::console::{CommandError, note};
-use quorumbench_harness::text::shell_word;
-use quorumbench_harness::{bundled, systems};
+use quorumbench_systems as systems;
 
 use super::hosts::run_of;
 use super::sweep::with_logs;

@@ -1,10 +1,10 @@
 //! The values with which the search of each key begins, and the current one among them.
 
-use quorumbench_harness::sorting::SharedSort;
-use quorumbench_harness::spec::{Key, Kind, Spec, Value, sets_key};
+use quorumbench_analysis::amount;
+use quorumbench_config::sorting::SharedSort;
+use quorumbench_config::spec::{Key, Kind, Spec, Value, sets_key};
 
 use super::grid::grid;
-use quorumbench_analysis::amount;
 
 /// Most combinations in a search for the lowest value of a key.
 pub(super) const MAX_ORDERED: usize = 4096;

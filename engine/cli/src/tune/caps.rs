@@ -13,8 +13,8 @@
 
 use std::collections::BTreeSet;
 
-use quorumbench_harness::spec::keys::{BYTES, COMMANDS};
-use quorumbench_harness::spec::{Key, Point, Spec};
+use quorumbench_config::spec::keys::{BYTES, COMMANDS};
+use quorumbench_config::spec::{Key, Point, Spec};
 
 use super::Settings;
 

@@ -7,17 +7,23 @@ use std::sync::atomic::AtomicBool;
 use std::time::SystemTime;
 
 use clap::Args;
-use quorumbench_harness::host::fingerprint::differences_to;
+use quorumbench_analysis::compare::cli::percent;
+use quorumbench_analysis::lines::as_texts;
+use quorumbench_analysis::report::Report;
+use quorumbench_analysis::report::cli::{report_in, store};
+use quorumbench_analysis::verdict::{Failure, Verdict};
+use quorumbench_config::bundled;
+use quorumbench_config::sorting::InsertAll;
+use quorumbench_config::spec::keys::{NODES, TRANSPORT};
+use quorumbench_config::spec::{Point, Spec, Value, protocols_with_trials};
+use quorumbench_config::text::console::{CommandError, note, print, say, stop_on_signals, typed};
+use quorumbench_config::text::files::MAX_RECORD;
+use quorumbench_config::text::{program, shortened};
+use quorumbench_harness::cluster;
 use quorumbench_harness::results::{self, StoreError};
-use quorumbench_harness::sorting::InsertAll;
-use quorumbench_harness::spec::keys::{NODES, TRANSPORT};
-use quorumbench_harness::spec::{Point, Spec, Value, protocols_with_trials};
-use quorumbench_harness::systems::check_needs;
-use quorumbench_harness::text::console::{CommandError, note, print, say, stop_on_signals, typed};
-use quorumbench_harness::text::files::MAX_RECORD;
-use quorumbench_harness::text::{program, shortened};
-use quorumbench_harness::{bundled, cluster};
+use quorumbench_machines::host::fingerprint::differences_to;
 use quorumbench_simulator::try_out;
+use quorumbench_systems::check_needs;
 use serde::Deserialize;
 use serde_json::{Value as Json, json};
 
@@ -37,14 +43,9 @@ use crate::run::hosts::{HostsArgs, settle_tcp};
 use crate::run::is_virtual;
 use crate::run::systems::{self, SystemArgs, mismatch};
 use crate::run::{RunError, commands_text, described, search_notes};
-use quorumbench_analysis::compare::cli::percent;
-use quorumbench_analysis::lines::as_texts;
-use quorumbench_analysis::report::Report;
-use quorumbench_analysis::report::cli::{report_in, store};
-use quorumbench_analysis::verdict::{Failure, Verdict};
 
 /// Version of `tune.json`, and of the output of `tune --json`.
-pub const TUNE_SCHEMA: &str = "quorumbench.tune/1";
+pub(crate) const TUNE_SCHEMA: &str = "quorumbench.tune/1";
 
 /// Searches for the best values of the keys in a config's `tune` list under an SLO, and confirms them against the
 /// current ones.
@@ -533,7 +534,7 @@ fn resumed(dir: &Path) -> Result<(Request, Json), CommandError> {
 }
 
 /// Returns the page of the search in a folder; `None` if the folder has none.
-pub(crate) fn report(dir: &Path) -> Option<Result<Report, CommandError>> {
+pub fn report(dir: &Path) -> Option<Result<Report, CommandError>> {
     dir.join("tune.json").is_file().then(|| page(dir))
 }
 

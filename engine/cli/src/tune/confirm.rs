@@ -5,8 +5,12 @@
 //! must be met in all of them. If the SLO has a condition on a probability, only one run of each finalist has as
 //! many trials as its confidence bound needs. Ties go to the lower p99 or the lower traffic.
 
-use quorumbench_harness::figures::Figure;
-use quorumbench_harness::sorting::SharedSort;
+use quorumbench_analysis::compare::statistics::median;
+use quorumbench_analysis::compare::{self, Design, Metric, judge};
+use quorumbench_analysis::estimate::Estimate;
+use quorumbench_analysis::evidence::{Chance, Circumstances, Difference, Evidence};
+use quorumbench_config::sorting::SharedSort;
+use quorumbench_config::spec::figures::Figure;
 use quorumbench_protocols::Prng;
 use serde::{Deserialize, Deserializer, Serialize};
 
@@ -15,10 +19,6 @@ use super::rates::{Ceiling, rounded};
 use super::search::{FINALISTS, Search, Stopped};
 use super::slo::SloVerdict;
 use super::{Observation, Plan, RunKind, SearchPhase, Settings, TrialLoad};
-use quorumbench_analysis::compare::statistics::median;
-use quorumbench_analysis::compare::{self, Design, Metric, judge};
-use quorumbench_analysis::estimate::Estimate;
-use quorumbench_analysis::evidence::{Chance, Circumstances, Difference, Evidence};
 
 /// A finalist with the results of its confirming runs.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -28,12 +28,12 @@ pub struct Contender {
     /// Set for the default.
     pub is_default: bool,
     /// Highest rate found for the settings; null for gossip.
-    pub ceiling: Option<Ceiling>,
+    pub(crate) ceiling: Option<Ceiling>,
     /// Runs by load: at the highest rate, then at lower ones until all runs at one held. The default is also run at rates of
     /// challengers. Empty if no rate held; gossip has one level.
     pub levels: Vec<LoadLevel>,
     /// Index of the level at which all runs held, or for gossip most; null if none did.
-    pub confirmed: Option<usize>,
+    pub(crate) confirmed: Option<usize>,
     /// Comparison with the default; null for the default itself, or if either was not confirmed.
     pub versus_default: Option<Versus>,
 }

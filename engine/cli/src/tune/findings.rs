@@ -1,15 +1,5 @@
 //! The outcome of a search as labelled lines, in the form of a run's answer.
 
-use quorumbench_harness::figures::Scale;
-use quorumbench_harness::spec::{Key, Point, Value};
-use quorumbench_harness::text::thousands;
-
-use super::caps::BatchLimits;
-use super::confirm::difference;
-use super::remarks::Remarks;
-use super::space::Space;
-use super::text::value_text;
-use super::{Contender, LoadLevel, Plan, RunKind, TuneConclusion, TuneOutcome};
 use quorumbench_analysis::amount;
 use quorumbench_analysis::answer::capitalized;
 use quorumbench_analysis::compare::statistics::median;
@@ -17,6 +7,16 @@ pub(crate) use quorumbench_analysis::evidence::Evidence;
 use quorumbench_analysis::limits::Limit;
 use quorumbench_analysis::lines::{Entry, Line, Role};
 use quorumbench_analysis::lists::bounds;
+use quorumbench_config::spec::figures::Scale;
+use quorumbench_config::spec::{Key, Point, Value};
+use quorumbench_config::text::thousands;
+
+use super::caps::BatchLimits;
+use super::confirm::difference;
+use super::remarks::Remarks;
+use super::space::Space;
+use super::text::value_text;
+use super::{Contender, LoadLevel, Plan, RunKind, TuneConclusion, TuneOutcome};
 
 /// Most settings that Basis names.
 const MAX_SETTINGS: usize = 8;

@@ -2,11 +2,10 @@
 
 use std::time::Duration;
 
-use quorumbench_harness::sorting::SharedSort;
-use quorumbench_harness::spec::keys::{SNAPSHOT_BYTES, SNAPSHOT_SLOTS};
-use quorumbench_harness::spec::{Key, Kind, MIN_AUTO_SNAPSHOT_BYTES, MIN_AUTO_SNAPSHOT_SLOTS, Value, duration_ns};
-
 use quorumbench_analysis::lists::bounds;
+use quorumbench_config::sorting::SharedSort;
+use quorumbench_config::spec::keys::{SNAPSHOT_BYTES, SNAPSHOT_SLOTS};
+use quorumbench_config::spec::{Key, Kind, MIN_AUTO_SNAPSHOT_BYTES, MIN_AUTO_SNAPSHOT_SLOTS, Value, duration_ns};
 
 /// Returns the values to try, in order, with `base` among them: eight powers of two around `base`, half of them below it, as
 /// far as the key allows. If `base` is zero, these are zero and powers of two above it; for a key with named values, all
@@ -156,9 +155,10 @@ fn whole(base: u64, least: u64, min: u64, max: u64, value: impl Fn(u64) -> Value
 
 #[cfg(test)]
 mod tests {
+    use quorumbench_config::spec::Spec;
+    use quorumbench_config::spec::keys::COMMANDS;
+
     use super::*;
-    use quorumbench_harness::spec::Spec;
-    use quorumbench_harness::spec::keys::COMMANDS;
 
     fn values(key: &str) -> Result<String, String> {
         let key = Spec::keys().iter().find(|each| each.full() == key).expect("a key");

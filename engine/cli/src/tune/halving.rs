@@ -1,6 +1,6 @@
 //! Successive halving: short runs of many candidates, then longer ones of the better half, until few are left.
 
-use quorumbench_harness::sorting::SharedSort;
+use quorumbench_config::sorting::SharedSort;
 
 use super::confirm::Contender;
 use super::objective::{Goal, Objective};

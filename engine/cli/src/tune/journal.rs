@@ -4,7 +4,7 @@ use std::fs::{File, OpenOptions};
 use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
 
-use quorumbench_harness::text::files::{MAX_RECORD, decode, open_regular};
+use quorumbench_config::text::files::{MAX_RECORD, decode, open_regular};
 use serde::{Deserialize, Serialize};
 
 use super::slo::SloVerdict;

@@ -9,13 +9,14 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
+use quorumbench_analysis::safety::acknowledges_early;
+use quorumbench_config::spec::SpecError;
+use quorumbench_config::spec::figures::{Figure, ResultKind};
+use quorumbench_config::text::console::{note, shown, typed};
+use quorumbench_config::text::{thousands, time_text};
 use quorumbench_harness::diagnosis::doubts::{Source, failing, named, warned};
-use quorumbench_harness::figures::{Figure, ResultKind};
-use quorumbench_harness::host::scratch;
 use quorumbench_harness::results::{PointRecord, StoreError};
-use quorumbench_harness::spec::SpecError;
-use quorumbench_harness::text::console::{note, shown, typed};
-use quorumbench_harness::text::{thousands, time_text};
+use quorumbench_machines::host::scratch;
 use serde::Deserialize;
 use serde_json::Value as Json;
 
@@ -25,7 +26,6 @@ use super::slo::{BOUND, DEPOSED, FAILED, OWN_NAMES, PROOF_TRIALS, Slo, SloVerdic
 use super::space::Space;
 use super::{Bench, Observation, SearchPhase, Settings, TrialLoad, TuneTrial};
 use crate::run::{self, Experiment, NoObserver, RunError};
-use quorumbench_analysis::safety::acknowledges_early;
 
 /// Bench that stores its runs in the folder of a search.
 #[derive(Debug)]

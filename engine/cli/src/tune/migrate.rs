@@ -3,9 +3,9 @@
 //! A request without a version has a flag for each rule that its program followed. A search continues under today's rules,
 //! so only the flags matter that say what its stored numbers mean.
 
-use quorumbench_harness::figures::{Figure, Scale};
-use quorumbench_harness::spec::keys::WINDOW;
-use quorumbench_harness::spec::{Spec, sets_key};
+use quorumbench_config::spec::figures::{Figure, Scale};
+use quorumbench_config::spec::keys::WINDOW;
+use quorumbench_config::spec::{Spec, sets_key};
 use serde_json::Value as Json;
 
 use super::RunKind;
@@ -91,8 +91,10 @@ mod tests {
             request.space().map(|space| space.figures()[1].name).ok()
         };
         assert_eq!(second("min-rounds", json!({})), Some("traffic"));
-        let traffic =
-            migrated("tune = ['gossip.interval']\ncluster.protocol = 'gossip'", json!({"goal": "min-traffic", "slo": "residue<1%"}));
+        let traffic = migrated(
+            "tune = ['gossip.interval']\ncluster.protocol = 'gossip'",
+            json!({"goal": "min-traffic", "slo": "residue<1%"}),
+        );
         assert_eq!(traffic.space().map(|space| space.figures()[1].name).ok(), Some("rounds"));
         assert_eq!(second("min-time", json!({"knows_trade_offs": true})), Some("bytes-per-second"));
         let both = json!({"knows_trade_offs": true, "knows_update_rate": true});

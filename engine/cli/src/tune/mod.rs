@@ -68,12 +68,14 @@ mod space;
 mod text;
 mod trial;
 
-pub use confirm::{Contender, LoadLevel, Versus};
+pub use confirm::Contender;
+pub(crate) use confirm::LoadLevel;
 pub use grid::grid;
 pub use journal::{Journal, JournalError, Step};
 pub use objective::RunKind;
-pub use outcome::{Tradeoff, TuneConclusion, TuneOutcome};
-pub use rates::Ceiling;
+pub(crate) use outcome::Tradeoff;
+pub use outcome::{TuneConclusion, TuneOutcome};
+pub(crate) use rates::Ceiling;
 pub use search::{Plan, search};
 pub use slo::{Slo, SloError};
 pub use trial::{Bench, Observation, SearchPhase, Settings, TrialLoad, TuneTrial};

@@ -2,8 +2,8 @@
 
 use std::fmt;
 
-use quorumbench_harness::figures::{COMMANDS, Figure, Scale};
-use quorumbench_harness::spec::{Key, Kind, Spec, figure_help};
+use quorumbench_config::spec::figures::{COMMANDS, Figure, Scale};
+use quorumbench_config::spec::{Key, Kind, Spec, figure_help};
 use serde::{Deserialize, Serialize};
 
 use super::{Observation, Slo, TrialLoad};

@@ -2,9 +2,11 @@
 
 use std::collections::BTreeMap;
 
-use quorumbench_harness::host::Interference;
-use quorumbench_harness::sorting::SharedSort;
-use quorumbench_harness::text::thousands;
+use quorumbench_analysis::compare::statistics::median;
+use quorumbench_analysis::lists::grouped;
+use quorumbench_config::sorting::SharedSort;
+use quorumbench_config::text::thousands;
+use quorumbench_machines::host::Interference;
 use serde::{Deserialize, Serialize};
 
 use super::confirm::{Contender, number_or_infinity};
@@ -13,8 +15,6 @@ use super::rates::rounded;
 use super::search::Whole;
 use super::slo::SloVerdict;
 use super::{Plan, SearchPhase, Settings, TrialLoad};
-use quorumbench_analysis::compare::statistics::median;
-use quorumbench_analysis::lists::grouped;
 
 /// Outcome of a search.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -318,7 +318,7 @@ fn front(objective: Objective, whole: &[Whole]) -> Vec<Tradeoff> {
 
 #[cfg(test)]
 mod tests {
-    use quorumbench_harness::figures::Figure;
+    use quorumbench_config::spec::figures::Figure;
 
     use super::*;
     use crate::tune::confirm::{LoadLevel, Versus};

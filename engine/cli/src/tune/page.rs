@@ -1,16 +1,5 @@
 //! Page of a search: its outcome, what was tried, and how far each candidate came.
 
-use quorumbench_harness::figures::Figure;
-use quorumbench_harness::sorting::SharedSort;
-use quorumbench_harness::text::thousands;
-
-use super::journal::Step;
-use super::objective::Goal;
-use super::remarks::Remarks;
-use super::slo::SloVerdict;
-use super::space::Space;
-use super::text::{VERSUS_TITLE, held_title, value_text, versus_cells};
-use super::{Contender, Plan, SearchPhase, Settings, TrialLoad, TuneOutcome, findings};
 use quorumbench_analysis::compare::statistics::median;
 use quorumbench_analysis::limits::Limit;
 use quorumbench_analysis::lines::{Entry, Line};
@@ -19,6 +8,17 @@ use quorumbench_analysis::report::document::{
     Axis, Cell, Chart, ChartSeries, Column, Dot, LegendEntry, ReportUnit, Section, Table, TableRow,
 };
 use quorumbench_analysis::report::{Charts, Report, SEARCH};
+use quorumbench_config::sorting::SharedSort;
+use quorumbench_config::spec::figures::Figure;
+use quorumbench_config::text::thousands;
+
+use super::journal::Step;
+use super::objective::Goal;
+use super::remarks::Remarks;
+use super::slo::SloVerdict;
+use super::space::Space;
+use super::text::{VERSUS_TITLE, held_title, value_text, versus_cells};
+use super::{Contender, Plan, SearchPhase, Settings, TrialLoad, TuneOutcome, findings};
 
 /// A search as far as it has come.
 pub(super) struct Searched<'a> {

@@ -9,7 +9,7 @@ use crate::run::search::{Bracket, RateScale, bracket};
 
 /// Highest rate that a candidate can hold.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub struct Ceiling {
+pub(crate) struct Ceiling {
     /// Highest rate that held, in commands per second; `None` if none did.
     pub rate: Option<f64>,
     /// Lowest rate that did not hold; `None` if every rate held.
@@ -20,7 +20,7 @@ pub struct Ceiling {
 
 impl Ceiling {
     /// Returns whether the generator was the limit, and not the system.
-    pub fn is_generators(&self) -> bool {
+    pub(crate) fn is_generators(&self) -> bool {
         matches!(self.verdict, Some(SloVerdict::GeneratorLimited(_)))
     }
 }

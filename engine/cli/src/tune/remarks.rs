@@ -2,9 +2,14 @@
 
 use std::path::Path;
 
+use quorumbench_analysis::answer::Answer;
+use quorumbench_analysis::evidence::MIN_DIFFERENCE;
+use quorumbench_analysis::lists::{bounds, grouped};
+use quorumbench_analysis::safety;
+use quorumbench_analysis::verdict::{Failure, Verdict};
+use quorumbench_config::sorting::SharedSort;
+use quorumbench_config::text::{joined, rate_text, thousands};
 use quorumbench_harness::results::{Bottleneck, Resource, StoredRun, runs_in};
-use quorumbench_harness::sorting::SharedSort;
-use quorumbench_harness::text::{joined, rate_text, thousands};
 use serde::Deserialize;
 use serde_json::Value as Json;
 
@@ -12,11 +17,6 @@ use super::journal::Step;
 use super::objective::Objective;
 use super::{Contender, SearchPhase, Slo, TrialLoad, TuneConclusion, TuneOutcome};
 use crate::tune::slo::{SloVerdict, failure};
-use quorumbench_analysis::answer::Answer;
-use quorumbench_analysis::evidence::MIN_DIFFERENCE;
-use quorumbench_analysis::lists::{bounds, grouped};
-use quorumbench_analysis::safety;
-use quorumbench_analysis::verdict::{Failure, Verdict};
 
 const REFUTED: &str = "In an earlier run of the search, these settings had a case that the SLO forbids. They passed the confirming \
     runs by luck; list other values, or relax the SLO.";

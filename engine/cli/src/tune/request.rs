@@ -3,10 +3,10 @@
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
-use quorumbench_harness::figures::Figure;
-use quorumbench_harness::spec::keys::NODES;
-use quorumbench_harness::spec::{DescriptionFile, Spec};
-use quorumbench_harness::text::console::CommandError;
+use quorumbench_config::spec::figures::Figure;
+use quorumbench_config::spec::keys::NODES;
+use quorumbench_config::spec::{DescriptionFile, Spec};
+use quorumbench_config::text::console::CommandError;
 use serde::{Deserialize, Serialize};
 
 use super::objective::Goal;

@@ -2,7 +2,7 @@
 
 use std::sync::atomic::AtomicBool;
 
-use quorumbench_harness::sorting::SharedSort;
+use quorumbench_config::sorting::SharedSort;
 use quorumbench_protocols::Prng;
 
 use super::confirm::{self, Contender};

@@ -5,17 +5,17 @@
 
 use std::path::Path;
 
-use quorumbench_harness::spec::keys::NODES;
-use quorumbench_harness::spec::{Spec, Value};
-use quorumbench_harness::text::terminal::{self, Column, width};
-use quorumbench_harness::text::thousands;
+use quorumbench_analysis::lines::{Entry, Line, for_terminal};
+pub(crate) use quorumbench_analysis::verdict::Verdict;
+use quorumbench_config::spec::keys::NODES;
+use quorumbench_config::spec::{Spec, Value};
+use quorumbench_config::text::terminal::{self, Column, width};
+use quorumbench_config::text::thousands;
 
 use super::remarks::Remarks;
 use super::space::Space;
 use super::text::value_text;
 use super::{Contender, Plan, TuneOutcome, findings};
-use quorumbench_analysis::lines::{Entry, Line, for_terminal};
-pub(crate) use quorumbench_analysis::verdict::Verdict;
 
 /// The finished search for one size.
 pub(super) struct SizeOutcome {

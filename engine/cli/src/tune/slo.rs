@@ -2,15 +2,15 @@
 
 use std::fmt;
 
+use quorumbench_analysis::limits::Limit;
+use quorumbench_config::spec::Spec;
+use quorumbench_config::spec::figures::{COMMANDS, Figure};
+use quorumbench_config::text::{joined, thousands};
 use quorumbench_harness::diagnosis::doubts::{ENDLESS, named};
 use quorumbench_harness::diagnosis::warnings::OVERLOADED;
-use quorumbench_harness::figures::{COMMANDS, Figure};
-use quorumbench_harness::spec::Spec;
-use quorumbench_harness::text::{joined, thousands};
 use serde::{Deserialize, Serialize};
 
 use super::{Observation, RunKind};
-use quorumbench_analysis::limits::Limit;
 
 /// Conditions that all have to hold.
 #[derive(Clone, Debug, PartialEq)]
@@ -108,7 +108,7 @@ impl Slo {
 
     /// Returns whether a late generator is accepted.
     /// The generator is late if its send lag is more than half of the latency.
-    pub fn accepts_send_lag(&self) -> bool {
+    pub(crate) fn accepts_send_lag(&self) -> bool {
         self.accepts_send_lag
     }
 

@@ -3,9 +3,12 @@
 use std::error::Error;
 use std::time::Duration;
 
-use quorumbench_harness::figures::{Figure, RESULT_KINDS, ResultKind, Scale, TradeOff, less};
-use quorumbench_harness::spec::keys::{CLIENTS, COMMANDS, RATE, WINDOW};
-use quorumbench_harness::spec::{
+use quorumbench_analysis::conditions::Conditions;
+use quorumbench_analysis::limits::check_needs;
+use quorumbench_analysis::lists::grouped;
+use quorumbench_config::spec::figures::{Figure, RESULT_KINDS, ResultKind, Scale, TradeOff, less};
+use quorumbench_config::spec::keys::{CLIENTS, COMMANDS, RATE, WINDOW};
+use quorumbench_config::spec::{
     Arrival, FaultName, Key, Kind, Point, Spec, SpecError, Value, duration_text, protocols_with_trials,
 };
 
@@ -17,9 +20,6 @@ use super::slo::Slo;
 use super::{Plan, RunKind, SearchPhase, Settings, TrialLoad, TuneTrial};
 use crate::run::ahead::threads_for;
 use crate::run::is_virtual;
-use quorumbench_analysis::conditions::Conditions;
-use quorumbench_analysis::limits::check_needs;
-use quorumbench_analysis::lists::grouped;
 
 /// A config with tuned keys.
 #[derive(Clone, Debug)]

@@ -3,16 +3,16 @@
 use std::fmt::Write as _;
 use std::path::Path;
 
-use quorumbench_harness::figures::{Figure, Scale};
-use quorumbench_harness::text::terminal::{self, Column, width, wrap};
-use quorumbench_harness::text::{digits, thousands};
+use quorumbench_analysis::lines::for_terminal;
+use quorumbench_analysis::lists::grouped;
+use quorumbench_analysis::report::cli::report_in;
+use quorumbench_config::spec::figures::{Figure, Scale};
+use quorumbench_config::text::terminal::{self, Column, width, wrap};
+use quorumbench_config::text::{digits, thousands};
 
 use super::remarks::Remarks;
 use super::space::Space;
 use super::{Contender, LoadLevel, Plan, RunKind, Tradeoff, TuneOutcome, findings};
-use quorumbench_analysis::lines::for_terminal;
-use quorumbench_analysis::lists::grouped;
-use quorumbench_analysis::report::cli::report_in;
 
 /// Describes what the search would try.
 pub(super) fn plan(space: &Space, plan: &Plan) -> String {

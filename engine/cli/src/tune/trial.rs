@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
-use quorumbench_harness::spec::Key;
-use quorumbench_harness::text::set_option;
+use quorumbench_config::spec::Key;
+use quorumbench_config::text::set_option;
 use serde::{Deserialize, Serialize};
 
 /// A value for each tuned key, by its full name, as `--set` takes it.
@@ -30,7 +30,7 @@ impl Settings {
 
     /// Returns these settings with one more key.
     #[must_use]
-    pub(crate) fn with(&self, key: String, value: String) -> Self {
+    pub fn with(&self, key: String, value: String) -> Self {
         let mut more = self.clone();
         more.0.insert(key, value);
         more

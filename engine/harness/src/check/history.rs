@@ -254,8 +254,9 @@ fn unescape(text: &str) -> Option<Bytes> {
 
 #[cfg(test)]
 mod tests {
-    use super::*;
     use quorumbench_protocols::Prng;
+
+    use super::*;
 
     const LINES: &str = r#"{"client":0,"op":"put","key":"a","value":"x","invoke_ns":1,"return_ns":9,"result":"ok"}
 {"client":1,"op":"get","key":"a","value":null,"invoke_ns":3,"return_ns":4,"result":"ok"}

@@ -22,4 +22,4 @@ pub mod linearizability;
 pub mod witness;
 
 pub use history::{History, HistoryError, Op, Operation, OperationOutcome};
-pub use linearizability::{Limits, LinearizabilityReport, Verdict};
+pub use linearizability::{Limits, Verdict};

@@ -18,6 +18,11 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;
 use std::time::Duration;
 
+use quorumbench_config::spec::{CounterName, Durability, Point, Run, TransportName};
+use quorumbench_machines::host::instructions::{self, Callgrind, HardwareCounter, Instructions};
+use quorumbench_machines::process::channel::{Inlet, Outlet};
+use quorumbench_machines::process::child::{self, ChildError};
+use quorumbench_machines::process::error::DriveError;
 use quorumbench_transports::Clock;
 use serde::{Deserialize, Serialize};
 
@@ -27,11 +32,6 @@ use super::nodes::setup::RecordOptions;
 use super::reports::control::Control;
 use super::reports::roles::{self, RoleCounter};
 use super::virtual_time::World;
-use crate::host::instructions::{self, Callgrind, HardwareCounter, Instructions};
-use crate::process::channel::{Inlet, Outlet};
-use crate::process::child::{self, ChildError};
-use crate::process::error::DriveError;
-use crate::spec::{CounterName, Durability, Point, Run, TransportName};
 
 /// Subcommand of the process that counts.
 const COUNT: &str = "count";

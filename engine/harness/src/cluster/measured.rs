@@ -3,6 +3,11 @@
 use std::time::SystemTime;
 
 use hdrhistogram::Histogram;
+use quorumbench_config::spec::{Fault, Point};
+use quorumbench_machines::host::{self, Interference};
+use quorumbench_machines::packets::PacketsReport;
+use quorumbench_machines::process::error::DriveError;
+use quorumbench_machines::remote::HostsReport;
 use quorumbench_node::measure::{OperationRecording, Outage, Recording, Staleness};
 use quorumbench_node::replica::node::NodeStats;
 
@@ -24,11 +29,6 @@ use super::reports::system::SystemReport;
 use super::reports::utilisation::NodeUses;
 use super::reports::work::Work;
 use crate::check::witness::Trace;
-use crate::host::{self, Interference};
-use crate::packets::PacketsReport;
-use crate::process::error::DriveError;
-use crate::remote::HostsReport;
-use crate::spec::{Fault, Point};
 
 /// All results of one run of one point.
 #[derive(Debug)]
@@ -99,14 +99,14 @@ pub struct Measured {
     /// `None` for a point that can have no faults.
     pub longest_wait: Option<LongestWait>,
     /// The measurements of each node that only its family reads.
-    pub(crate) notes: Vec<Vec<u8>>,
+    pub notes: Vec<Vec<u8>>,
     /// The protocol's own counters, for each node.
     pub counts: Vec<quorumbench_node::replica::node::Counts>,
     /// The elections that replicas won in the window, in all groups, since their last restart.
-    pub(crate) elections: u64,
+    pub elections: u64,
     pub(crate) peer_traffic: PeerTraffic,
     /// `None` unless the point's protocol is a system.
-    pub(crate) system: Option<SystemReport>,
+    pub system: Option<SystemReport>,
     /// The error for which these results are only partial. Only a point that observes faults has one: it cannot be repeated.
     pub failure: Option<DriveError>,
 }
@@ -129,12 +129,12 @@ impl Measured {
     }
 
     /// Returns the longest wait of a client's thread for a core, as a share of the window.
-    pub fn client_core_wait(&self) -> Option<f64> {
+    pub(crate) fn client_core_wait(&self) -> Option<f64> {
         self.clients.core_wait_ns.map(|waited_ns| waited_ns as f64 / self.window_ns as f64)
     }
 
     /// Returns the error of the last command in the window that a system has failed, if there was any.
-    pub(crate) fn server_error(&self) -> Option<&str> {
+    pub fn server_error(&self) -> Option<&str> {
         self.system.as_ref()?.last_error.as_deref().filter(|_| self.recording.tally.unanswered > 0)
     }
 

@@ -21,37 +21,31 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
+use faults::running::SYSTEM_RUNNER;
+use quorumbench_config::spec::SystemFacts;
+pub use quorumbench_config::spec::{Fault, FaultKind, Target};
+use quorumbench_config::spec::{Placement, Point, ProtocolName, Run};
+use quorumbench_config::text::{program, thousands};
+use quorumbench_machines::host;
+use quorumbench_machines::packets::Network;
+use quorumbench_machines::remote;
 use quorumbench_node::measure::live::Live;
 use quorumbench_transports::socket;
 
-use crate::host;
-use crate::packets::Network;
-use crate::remote;
-use crate::spec::SystemFacts;
-use crate::spec::{Placement, Point, ProtocolName, Run};
-use crate::text::{program, thousands};
-use faults::running::SYSTEM_RUNNER;
-
-pub use crate::spec::{Fault, FaultKind, Target};
-
 mod conductor;
 pub mod counting;
-pub(crate) mod faults;
+pub mod faults;
 mod measured;
-pub(crate) mod nodes;
-pub(crate) mod real;
-pub(crate) mod reports;
+pub mod nodes;
+pub mod real;
+pub mod reports;
 mod virtual_time;
 
-pub use crate::packets::{Effort, LinkCounts, LinkLine, PacketsReport, gain_privileges, mover, probe_packets};
-pub use crate::process::child::{ChildError, set_program};
-pub use crate::process::error::DriveError;
 pub use conductor::PATIENCE;
 use conductor::conduct;
 pub use faults::OBSERVED;
-pub use faults::downtime::LongestWait;
+pub(crate) use faults::downtime::LongestWait;
 use faults::running::Cluster;
-
 pub use faults::running::SystemRunner;
 pub use faults::{FaultReport, Side, SplitReport};
 pub use measured::Measured;
@@ -61,22 +55,28 @@ pub use nodes::groups::{Groups, is_reachability, split};
 pub use nodes::layout::CpuLayout;
 pub use nodes::replica::Replica;
 use nodes::setup::{NodeSetup, RecordOptions};
+pub(crate) use quorumbench_machines::packets::LinkLine;
+pub use quorumbench_machines::packets::{Effort, LinkCounts, PacketsReport, gain_privileges, mover, probe_packets};
+pub use quorumbench_machines::process::child::{ChildError, set_program};
+pub use quorumbench_machines::process::error::DriveError;
 use real::processes::Processes;
 pub use real::processes::node;
-pub(crate) use real::processes::{NodeFailure, Process};
-pub use real::sharing::QuotaUse;
+pub use real::processes::{NodeFailure, Process};
 use real::threads::Threads;
 pub use reports::connections::{Connection, Connections};
 use reports::control::Control;
 pub use reports::control::Phase;
+pub use reports::event::has_election;
+pub(crate) use reports::event::voters_up;
 pub use reports::event::{Event, EventKind, VotersUp};
-pub(crate) use reports::event::{has_election, voters_up};
 pub use reports::node_report::{Memory, Usage};
 pub(crate) use reports::regions::RegionTimes;
 pub use reports::stages::{StageTimes, Stages};
-pub use reports::stalls::{Stall, StallCause};
-pub(crate) use reports::system::{RecordedOperation, SystemReport, WatchEvent, WatcherReport};
-pub use reports::utilisation::{NodeRole, NodeUse, NodeUses};
+pub use reports::stalls::Stall;
+pub(crate) use reports::stalls::StallCause;
+pub use reports::system::{RecordedOperation, SystemReport, WatchEvent, WatcherReport};
+pub(crate) use reports::utilisation::NodeUses;
+pub use reports::utilisation::{NodeRole, NodeUse};
 pub use reports::work::Work;
 use virtual_time::World;
 
@@ -188,7 +188,7 @@ fn begin_preloading(point: &Point, control: &Control) -> Result<(), DriveError> 
 
 /// Gives replica 0 one frame in each heartbeat.
 #[cfg(feature = "fuzzing")]
-pub(crate) fn feed_replica(point: &Point, frames: &[quorumbench_protocols::Frame]) {
+pub fn feed_replica(point: &Point, frames: &[quorumbench_protocols::Frame]) {
     use quorumbench_protocols::Nanos;
 
     let storage = quorumbench_node::replica::node::StorageMode::Immediate;

@@ -2,7 +2,7 @@
 
 mod bottleneck;
 pub mod doubts;
-pub(crate) mod rules;
+pub mod rules;
 #[cfg(test)]
 pub(crate) mod tests;
 pub mod warnings;

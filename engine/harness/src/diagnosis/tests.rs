@@ -2,10 +2,11 @@
 
 use std::sync::atomic::AtomicBool;
 
+use quorumbench_config::spec::Spec;
+
 use super::doubts::{Repetition, WarningKind};
 use crate::cluster::{Extras, Measured, measure};
 use crate::results::PointRecord;
-use crate::spec::Spec;
 
 /// Returns whether the first point of a config gets a warning. `set` overrides keys, as `--set` does.
 pub(crate) fn is_raised(kind: &WarningKind, config: &str, set: &[&str]) -> bool {

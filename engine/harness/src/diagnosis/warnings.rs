@@ -1,6 +1,7 @@
 //! The codes of the warnings that several files name, and the samples that a percentile needs. `doubts` has the table of all warnings.
 
-pub use crate::results::{CPU_QUOTA, OVERLOADED};
+pub(crate) use crate::results::CPU_QUOTA;
+pub use crate::results::OVERLOADED;
 
 pub const BUSY_MACHINE: &str = "busy_machine";
 pub const GENERATOR_LIMITED: &str = "generator_limited";

@@ -59,7 +59,7 @@ impl Bottleneck {
         format!("{}{place}: {}.{remedy}", self.name, self.evidence)
     }
 
-    pub(crate) fn new(resource: Resource, name: &str, evidence: String, remedy: &str) -> Self {
+    pub fn new(resource: Resource, name: &str, evidence: String, remedy: &str) -> Self {
         Self { resource, name: name.into(), evidence, remedy: remedy.into() }
     }
 }

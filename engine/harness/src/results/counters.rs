@@ -2,11 +2,10 @@
 
 use std::collections::BTreeMap;
 
+use quorumbench_config::spec::figures::counter_name;
 use quorumbench_node::replica::node::Counts;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-
-use crate::figures::counter_name;
 
 /// The increase of one counter in the window, over all replicas.
 #[derive(Debug, Default, Serialize, Deserialize, JsonSchema)]

@@ -3,8 +3,9 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
+use quorumbench_config::sorting::SharedSort;
+
 use super::stored::{read_manifest, runs_in};
-use crate::sorting::SharedSort;
 
 /// The folder in which runs are stored by default.
 pub const RESULTS: &str = "results";

@@ -2,8 +2,9 @@
 
 use std::collections::BTreeMap;
 
+use quorumbench_machines::host::fingerprint::{KERNEL, differences};
+
 use super::StoredRun;
-use crate::host::fingerprint::{KERNEL, differences};
 
 /// Kinds of machines, in the order in which runs had them. A kernel update does not make a new kind.
 #[derive(Default)]

@@ -2,6 +2,10 @@
 
 use std::time::Duration;
 
+use quorumbench_config::spec::keys::{CLIENT_LOSS, CONGESTION, GROUPS, OUTSTANDING, PRELOAD};
+use quorumbench_config::spec::{Emulation, FaultKind, Mover, Point, PreloadName, Value, quic_congestion_name};
+use quorumbench_machines::host::disk::Disk;
+use quorumbench_machines::remote::{HostsReport, UNLISTED};
 use quorumbench_node::measure::{Effect, Recording, Staleness};
 use quorumbench_node::replica::node::NodeStats;
 use serde_json::{Map, Value as Json};
@@ -11,10 +15,6 @@ use super::{
     PointRecord, Polling, StorageStats, WINDOW_BYTES, encode_histogram,
 };
 use crate::cluster::{self, Event, FaultReport, LinkLine, Measured, PacketsReport, Usage};
-use crate::host::disk::Disk;
-use crate::remote::{HostsReport, UNLISTED};
-use crate::spec::keys::{CLIENT_LOSS, CONGESTION, GROUPS, OUTSTANDING, PRELOAD};
-use crate::spec::{Emulation, FaultKind, Mover, Point, PreloadName, Value, quic_congestion_name};
 
 impl PointRecord {
     /// Returns the result of a repetition, without its warnings and the reference measurements.

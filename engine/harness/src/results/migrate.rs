@@ -6,12 +6,11 @@
 
 use std::sync::LazyLock;
 
+use quorumbench_config::spec::keys::value::AUTO;
+use quorumbench_config::spec::keys::{PRELOAD, THREADS};
+use quorumbench_config::spec::{Mover, PreloadName, ThreadsName};
 use serde::Deserialize as _;
 use serde_json::{Map, Value as Json};
-
-use crate::spec::keys::value::AUTO;
-use crate::spec::keys::{PRELOAD, THREADS};
-use crate::spec::{Mover, PreloadName, ThreadsName};
 
 /// Change of the format.
 #[derive(Clone, Copy, Debug)]

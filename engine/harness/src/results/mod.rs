@@ -23,7 +23,6 @@ pub mod store;
 mod stored;
 mod trials;
 
-pub use crate::text::histograms::{decode_histogram, encode_histogram};
 pub use bottleneck::{Bottleneck, Resource};
 pub use counters::OwnCount;
 pub use encode::{log_head, log_line};
@@ -31,18 +30,21 @@ pub use latest::{RESULTS, latest_runs};
 pub use machines::Machines;
 pub use operations::ByOperation;
 pub use parts::FamilyParts;
-pub(crate) use parts::or_default;
+pub use parts::or_default;
 pub(crate) use parts::{PART_SCHEMAS, PartSchema};
 pub use percentiles::Percentiles;
-pub(crate) use percentiles::number_or_nan;
-pub(crate) use point::axis_text;
+pub use percentiles::number_or_nan;
+pub use point::axis_text;
 pub use point::setting_of;
-pub use point::{
-    Baseline, CommandCost, EventLine, FaultLine, Histograms, Leaders, LinkStats, Packets, Polling, StorageStats,
-};
-pub(crate) use point_warning::SATURATED;
-pub use point_warning::{CPU_QUOTA, OVERLOADED, PointWarning};
-pub use record::{HostsLine, PointRecord, Steps};
+pub(crate) use point::{Baseline, LinkStats, Polling};
+pub use point::{CommandCost, EventLine, FaultLine, Histograms, Leaders, Packets, StorageStats};
+pub(crate) use point_warning::CPU_QUOTA;
+pub use point_warning::SATURATED;
+pub use point_warning::{OVERLOADED, PointWarning};
+pub use quorumbench_config::spec::figures::POINT_SCHEMA;
+pub use quorumbench_config::text::histograms::{decode_histogram, encode_histogram};
+pub(crate) use record::HostsLine;
+pub use record::{PointRecord, Steps};
 pub use regions::ByRegion;
 pub use shortfall::Shortfall;
 pub use store::{Ending, RunDir, StoreError};
@@ -51,10 +53,8 @@ pub use stored::{Coordinates, ReadError, SIDES, StoredRun};
 pub use stored::{
     THREADS, WINDOW_BYTES, WORLD, counter_of, default_of, may_be_run, named, read_lines, read_manifest, runs_in,
 };
-pub(crate) use trials::NodeHosts;
+pub use trials::NodeHosts;
 pub use trials::{NodeLinks, Real, Spread};
-
-pub use crate::figures::POINT_SCHEMA;
 
 /// The version of `run --json`.
 pub const RUN_SCHEMA: &str = "quorumbench.run/1";

@@ -2,13 +2,13 @@
 
 use std::collections::BTreeMap;
 
+use quorumbench_config::sorting::InsertAll;
+use quorumbench_config::spec::Point;
 use quorumbench_node::measure::{KindTimes, OperationRecording, OutcomeCounts, Recording};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::{Percentiles, encode_histogram};
-use crate::sorting::InsertAll;
-use crate::spec::Point;
 
 /// The operations on a key-value store.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
@@ -69,7 +69,7 @@ impl ByOperation {
     }
 
     /// Returns whether any read of the load was answered.
-    pub(crate) fn has_reads(&self) -> bool {
+    pub fn has_reads(&self) -> bool {
         self.empty_reads.is_some()
     }
 }

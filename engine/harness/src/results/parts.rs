@@ -2,18 +2,17 @@
 
 use std::borrow::Cow;
 
+use quorumbench_config::installed::Installed;
+use quorumbench_config::sorting::InsertAll;
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::{Map, Value as Json};
 
-use crate::installed::Installed;
-use crate::sorting::InsertAll;
-
 /// The key and the schema of each part that a family adds to a line.
 pub(crate) static PART_SCHEMAS: Installed<(&str, PartSchema)> = Installed::empty();
 
-pub type PartSchema = fn(&mut SchemaGenerator) -> Schema;
+pub(crate) type PartSchema = fn(&mut SchemaGenerator) -> Schema;
 
 /// The parts that families add to a line, by their keys.
 #[derive(Debug, Default, Serialize)]
@@ -51,8 +50,6 @@ impl JsonSchema for FamilyParts {
 }
 
 /// Reads a part of a line that a run can do without, so that a part that cannot be read does not hide the rest.
-pub(crate) fn or_default<'de, D: Deserializer<'de>, T: DeserializeOwned + Default>(
-    deserializer: D,
-) -> Result<T, D::Error> {
+pub fn or_default<'de, D: Deserializer<'de>, T: DeserializeOwned + Default>(deserializer: D) -> Result<T, D::Error> {
     Ok(T::deserialize(&Json::deserialize(deserializer)?).unwrap_or_default())
 }

@@ -90,7 +90,7 @@ impl From<Stored> for Percentiles {
 }
 
 /// Reads null as NaN: JSON has no other way to write it.
-pub(crate) fn number_or_nan<'de, D: Deserializer<'de>>(from: D) -> Result<f64, D::Error> {
+pub fn number_or_nan<'de, D: Deserializer<'de>>(from: D) -> Result<f64, D::Error> {
     Ok(Option::deserialize(from)?.unwrap_or(f64::NAN))
 }
 

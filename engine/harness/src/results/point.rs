@@ -1,13 +1,13 @@
 //! Parts of a point's result: its costs, links, leaders and faults.
 
+use quorumbench_config::fault_kinds::{FaultEffect, FaultInfo};
+use quorumbench_config::text::json_text;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value as Json};
 
 use super::{Percentiles, percentiles};
 use crate::cluster::{LinkCounts, LinkLine, SplitReport, VotersUp};
-use crate::fault_kinds::{FaultEffect, FaultInfo};
-use crate::text::json_text;
 
 /// The cost of polling before a sleep, in the window, by nodes that wait by `block`. Times are estimates.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -75,26 +75,26 @@ pub struct StorageStats {
     /// The file system of the logs.
     pub file_system: String,
     /// Syncs a second in the window, of all logs together; 0 where nothing is synced.
-    pub syncs_per_s: f64,
+    pub(crate) syncs_per_s: f64,
     /// Commands answered in the window per sync of one log, averaged over the logs; null without syncs.
-    pub commands_per_sync: Option<f64>,
+    pub(crate) commands_per_sync: Option<f64>,
     /// Writes a second in the window, of all logs together.
     pub writes_per_s: f64,
     /// Bytes a second written to all logs: batches with their padding, zeros that prepare segments, and snapshots.
-    pub written_bytes_per_s: f64,
+    pub(crate) written_bytes_per_s: f64,
     /// From a log's write to the end of its sync, as the replicas saw it in the measured window; without syncs, to the
     /// end of the write.
     pub write_ns: Percentiles,
     /// The disk's own latency: a write of 4 KiB and its sync, measured before the run, one at a time and with no core
     /// asleep.
-    pub alone_ns: Percentiles,
+    pub(crate) alone_ns: Percentiles,
     /// Like `alone_ns`, but with one file per log written and synced at once, in nanoseconds. It shows the cost of
     /// sharing a disk.
-    pub together_ns: Percentiles,
+    pub(crate) together_ns: Percentiles,
     /// The full histogram of `write_ns`, in base64 of its V2-deflate form.
-    pub write_histogram: String,
+    pub(crate) write_histogram: String,
     /// The full histogram of `alone_ns`, in the same form.
-    pub alone_histogram: String,
+    pub(crate) alone_histogram: String,
 }
 
 /// Statistics of emulated links, beside the settings.
@@ -120,7 +120,7 @@ pub struct Packets {
     /// The mover of packets: `tun`, a process of this program, or `netem`, the kernel.
     pub mover: String,
     /// The configured share of lost packets; where links differ, weighted by their packets.
-    pub loss_asked: f64,
+    pub(crate) loss_asked: f64,
     /// The share of packets that were lost.
     pub loss: f64,
     /// Counts over all links.
@@ -130,7 +130,7 @@ pub struct Packets {
     /// the kernel is the mover.
     pub overrun: Option<u64>,
     /// The share of the window that the mover worked. Null where the kernel is the mover.
-    pub mover_busy: Option<f64>,
+    pub(crate) mover_busy: Option<f64>,
     /// The counts of each link.
     pub links: Vec<LinkLine>,
 }
@@ -299,6 +299,6 @@ pub fn setting_of<'a>(line: &'a Json, name: &str) -> Option<&'a Json> {
     ["axes", "chosen"].iter().find_map(|part| line[part].get(name).filter(|value| !value.is_null()))
 }
 
-pub(crate) fn axis_text(axes: &Map<String, Json>, name: &str) -> String {
+pub fn axis_text(axes: &Map<String, Json>, name: &str) -> String {
     axes.get(name).filter(|value| !value.is_null()).map(json_text).unwrap_or_default()
 }

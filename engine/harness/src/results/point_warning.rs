@@ -8,10 +8,10 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use serde_json::Value as Json;
 
 // The codes by which a record tells whether its rate was sustained.
-pub const CPU_QUOTA: &str = "cpu_quota";
+pub(crate) const CPU_QUOTA: &str = "cpu_quota";
 pub const OVERLOADED: &str = "overloaded";
 /// The code of a resource that is too small for the offered rate.
-pub(crate) const SATURATED: &str = "saturated";
+pub const SATURATED: &str = "saturated";
 
 /// A reason to doubt a result.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]

@@ -2,6 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use quorumbench_config::spec::ProtocolName;
+use quorumbench_machines::host::Interference;
+use quorumbench_machines::host::instructions::Instructions;
 use quorumbench_node::measure::{BIN_NS, Effect, INTERVAL_NS, Outage, Recording, SLICE_NS, Timeline};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -20,9 +23,6 @@ use super::point::{
 use super::point_warning::PointWarning;
 use super::regions::ByRegion;
 use crate::cluster::{Connections, CpuLayout, LongestWait, Memory, NodeUses, Stages, Stall};
-use crate::host::Interference;
-use crate::host::instructions::Instructions;
-use crate::spec::ProtocolName;
 
 /// A line of `points.jsonl`: one repetition of one point.
 #[derive(Debug, Default, Serialize, Deserialize, JsonSchema)]

@@ -3,13 +3,13 @@
 use std::collections::BTreeMap;
 
 use hdrhistogram::Histogram;
+use quorumbench_config::sorting::InsertAll;
+use quorumbench_config::text::folded;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::{Percentiles, encode_histogram};
 use crate::cluster::RegionTimes;
-use crate::sorting::InsertAll;
-use crate::text::folded;
 
 /// Response times by the region of the client.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]

@@ -47,7 +47,7 @@ impl PointRecord {
     }
 
     /// Returns whether the load is a stream of gossip, and not commands.
-    pub(crate) fn is_stream(&self) -> bool {
+    pub fn is_stream(&self) -> bool {
         self.axes.get("stream").is_some_and(|stream| *stream == true)
     }
 
@@ -63,7 +63,7 @@ impl PointRecord {
 
     /// Returns whether response times grew as the missing answers imply. Answers are also missing after a short stall at the
     /// window's end, which delays few commands, and after a warm-up shorter than a round trip, which delays none.
-    pub(crate) fn has_growing_queue(&self) -> bool {
+    pub fn has_growing_queue(&self) -> bool {
         let backlog_ns = self.window_ns as f64 * self.missing_share();
         let Percentiles { p90, max, .. } = self.response_ns;
         // A queue that grows evenly has twice this between its median and its end.

@@ -8,6 +8,9 @@ use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant, SystemTime};
 
+use quorumbench_config::spec::SpecError;
+use quorumbench_config::text::files::MAX_RECORD;
+use quorumbench_config::text::terminal::harmless;
 use quorumbench_node::measure::{INTERVAL_NS, Recording};
 use rustix::io::Errno;
 use serde::Serialize;
@@ -15,9 +18,6 @@ use serde_json::{Value as Json, json};
 
 use super::stored::{ReadError, manifest_as_stored, read_lines, read_manifest};
 use super::{Percentiles, PointRecord, encode};
-use crate::spec::SpecError;
-use crate::text::files::MAX_RECORD;
-use crate::text::terminal::harmless;
 
 /// Folder of a run: `manifest.json`, `points.jsonl`, `intervals.csv`, `latency.hlog`.
 ///
@@ -167,7 +167,7 @@ impl RunDir {
     }
 
     /// Appends the line of a point with commands, and its intervals and histograms.
-    pub fn append_point(
+    pub(crate) fn append_point(
         &mut self,
         index: usize,
         result: &PointRecord,

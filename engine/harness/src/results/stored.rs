@@ -4,15 +4,15 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::path::{Path, PathBuf};
 
+use quorumbench_config::sorting::{InsertAll, SharedSort};
+use quorumbench_config::spec::figures::{POINT_SCHEMA, RESULT_KINDS};
+use quorumbench_config::spec::{Spec, ThreadsName};
+use quorumbench_config::text::files::{MAX_RECORD, decode, is_absent, open_regular};
+use quorumbench_config::text::{json_text, shortened};
+use quorumbench_machines::host::fingerprint::{KERNEL, differences, fingerprint_of};
 use serde_json::{Map, Value as Json};
 
 use super::migrate;
-use crate::figures::{POINT_SCHEMA, RESULT_KINDS};
-use crate::host::fingerprint::{KERNEL, differences, fingerprint_of};
-use crate::sorting::{InsertAll, SharedSort};
-use crate::spec::{Spec, ThreadsName};
-use crate::text::files::{MAX_RECORD, decode, is_absent, open_regular};
-use crate::text::{json_text, shortened};
 
 /// Stored run: its manifest, and its result lines by point.
 #[derive(Clone, Debug)]

@@ -1,19 +1,19 @@
 //! Parts of results that the trials of all families share.
 
+use quorumbench_config::sorting::SharedSort;
+use quorumbench_machines::host::Interference;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::percentiles::{Percentiles, number_or_nan};
-use crate::host::Interference;
-use crate::sorting::SharedSort;
 
 /// The machines that shared the nodes of a point.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct NodeHosts {
+pub struct NodeHosts {
     /// The machine of each process. Node i lived in process i modulo their number.
-    pub(crate) names: Vec<String>,
+    pub names: Vec<String>,
     /// The most that the clocks of two processes can have differed, and so the error of times from one node to another.
-    pub(crate) clock_error_ns: u64,
+    pub clock_error_ns: u64,
 }
 
 /// Costs of epidemics on a real transport.

@@ -3,6 +3,7 @@
 use std::io;
 use std::path::{Path, PathBuf};
 
+use quorumbench_config::text::prefix;
 use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;
 
@@ -10,7 +11,6 @@ use super::observer::is_same_cause;
 use crate::check::witness::WitnessViolation;
 use crate::cluster::DriveError;
 use crate::results::StoreError;
-use crate::text::prefix;
 
 /// Completely or partly finished run, stored on disk.
 #[derive(Debug, Default)]

@@ -4,6 +4,7 @@ use std::path::Path;
 use std::sync::atomic::AtomicBool;
 use std::time::{Duration, SystemTime};
 
+use quorumbench_config::spec::{Point, Spec};
 use quorumbench_node::measure::Recording;
 use serde::Serialize;
 use serde_json::{Value as Json, json};
@@ -13,7 +14,6 @@ use super::observer::Observer;
 use super::references::References;
 use crate::cluster::DriveError;
 use crate::results::{PointRecord, RunDir};
-use crate::spec::{Point, Spec};
 
 /// Experiment to run, and where to store its results.
 #[derive(Debug)]

@@ -3,6 +3,7 @@
 use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
+use quorumbench_config::spec::Point;
 use serde_json::Value as Json;
 
 use self::finished::{Finished, RunError};
@@ -10,11 +11,11 @@ use self::job::Job;
 use self::references::References;
 use crate::cluster::DriveError;
 use crate::results::PointRecord;
-use crate::spec::Point;
 
 pub mod finished;
 pub mod job;
 pub mod observer;
+pub mod parallel;
 pub mod references;
 
 /// A kind of experiment: how its points are measured and stored.

@@ -4,17 +4,18 @@
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
+use quorumbench_config::spec::figures::Figure;
+use quorumbench_config::spec::{Durability, FirstLeader, Point, ProtocolName, Spec};
+use quorumbench_machines::host::disk::Disk;
+use quorumbench_machines::host::instructions::Instructions;
+use quorumbench_machines::host::{at_home, random_name};
+use quorumbench_machines::remote;
+
 use super::finished::RunError;
 use crate::cluster::nodes::log::LogFolder;
 use crate::diagnosis::doubts::warned;
 use crate::diagnosis::rules::baseline::slow_baseline;
-use crate::figures::Figure;
-use crate::host::disk::Disk;
-use crate::host::instructions::Instructions;
-use crate::host::{at_home, random_name};
-use crate::remote;
 use crate::results::{Baseline, Percentiles, PointRecord};
-use crate::spec::{Durability, FirstLeader, Point, ProtocolName, Spec};
 
 /// Reference measurements, made once and stored with each point.
 #[derive(Debug, Default)]

@@ -356,10 +356,11 @@ impl Ledger {
 
 #[cfg(test)]
 mod tests {
-    use super::*;
     use bytes::BytesMut;
     use quorumbench_node::load::batch::Writer;
     use quorumbench_node::replica::machine::KvCommand;
+
+    use super::*;
 
     const NOW: Nanos = Nanos(1);
 

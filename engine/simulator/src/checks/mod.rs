@@ -329,12 +329,13 @@ fn learners_only_learn(node: usize, view: &NodeView, members: Option<Membership>
 #[cfg(test)]
 #[expect(clippy::disallowed_types, reason = "an acceptance is some protocol's record")]
 mod tests {
-    use super::*;
     use bytes::BytesMut;
     use quorumbench_node::load::batch::Writer;
     use quorumbench_protocols::paxos::message::{Message, Proposal};
     use quorumbench_protocols::paxos::{Ballot, Paxos};
     use quorumbench_protocols::{Head, Payload};
+
+    use super::*;
 
     #[test]
     fn a_learner_that_leads_is_seen() {

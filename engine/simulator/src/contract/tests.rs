@@ -4,7 +4,7 @@
 use std::collections::VecDeque;
 use std::vec::Drain;
 
-use quorumbench_harness::spec::ReadsMode;
+use quorumbench_config::spec::ReadsMode;
 use quorumbench_protocols::multipaxos::MultiPaxos;
 use quorumbench_protocols::raft::Raft;
 use quorumbench_protocols::{
@@ -12,10 +12,13 @@ use quorumbench_protocols::{
     Setting, SettingError, Settings,
 };
 
+use crate::Coverage;
+use crate::Opaque;
+use crate::ScenarioOverrides;
+use crate::SimFault;
 use crate::checks::property;
 use crate::runner::run_refereed;
 use crate::variant::Variant;
-use crate::{Coverage, Opaque, ScenarioOverrides, SimFault};
 
 /// Raft with the breach that the setting `breach` names.
 struct Breaker {

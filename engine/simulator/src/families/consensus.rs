@@ -13,7 +13,15 @@ use quorumbench_protocols::raft::{Raft, Role};
 use quorumbench_protocols::zab::{Standing, Zab, message as zab};
 use quorumbench_protocols::{DeliveryKind, Frame, Head, Payload, PeerSet, Protocol, Record, Slot};
 
-use crate::{Abilities, Carried, CheckedProtocol, Membership, NodeView, Paper, Promised, Simulator, Vote};
+use crate::Abilities;
+use crate::Carried;
+use crate::CheckedProtocol;
+use crate::Membership;
+use crate::NodeView;
+use crate::Paper;
+use crate::Promised;
+use crate::Simulator;
+use crate::Vote;
 
 pub(crate) const RAFT: Simulator = Simulator::of::<Raft>();
 pub(crate) const MULTIPAXOS: Simulator = Simulator::of::<MultiPaxos>();

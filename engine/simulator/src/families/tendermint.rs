@@ -3,7 +3,8 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use quorumbench_harness::simulated::{Keys, is_quorum};
+use quorumbench_families::chains::tendermint::cryptography::Keys;
+use quorumbench_families::chains::tendermint::is_quorum;
 use quorumbench_protocols::quorum::Quorums;
 use quorumbench_protocols::tendermint::VoteKind::{Precommit, Prevote};
 use quorumbench_protocols::tendermint::{
@@ -12,11 +13,18 @@ use quorumbench_protocols::tendermint::{
 use quorumbench_protocols::twins::{BYZANTINE_REPLICA, IS_HONEST, REDRAW, Twins};
 use quorumbench_protocols::{Head, NodeId, Payload, PeerSet, Prng, Record, Setting, Settings, Transmit};
 
+use crate::CheckedProtocol;
+use crate::Coverage;
+use crate::Opaque;
+use crate::Print;
+use crate::Referee;
+use crate::Scenario;
+use crate::ScenarioOverrides;
+use crate::SeedOutcome;
+use crate::SimCluster;
+use crate::Simulator;
+use crate::Violation;
 use crate::runner::run_refereed;
-use crate::{
-    CheckedProtocol, Coverage, Opaque, Print, Referee, Scenario, ScenarioOverrides, SeedOutcome, SimCluster, Simulator,
-    Violation,
-};
 
 type Validator = Opaque<Twins<Tendermint<Keys>>>;
 

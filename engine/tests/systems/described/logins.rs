@@ -6,7 +6,7 @@ use std::net::{Shutdown, TcpStream};
 use std::path::Path;
 use std::process::Command;
 
-use quorumbench_harness::spec::Spec;
+use quorumbench_config::spec::Spec;
 use quorumbench_testing::{skip, wait_until};
 use rustix::process::Signal;
 

@@ -2,7 +2,7 @@
 //!
 //! The remark names the smallest `load.outstanding` that comes within 5 % of that throughput.
 
-use quorumbench_harness::figures::Figure;
+use quorumbench_config::spec::figures::Figure;
 use quorumbench_harness::results::WORLD;
 
 use crate::answer::compliance::{Compliance, partly_met};

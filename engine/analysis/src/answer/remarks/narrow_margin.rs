@@ -2,7 +2,7 @@
 //!
 //! A searched curve is checked only if it is simulated, and only at its highest rate within the SLO.
 
-use quorumbench_harness::figures::Combine;
+use quorumbench_config::spec::figures::Combine;
 use quorumbench_harness::results::WORLD;
 use serde::Serialize;
 

@@ -1,6 +1,6 @@
 //! Candidates that miss the SLO by a metric in which they are not shown to differ from the best.
 
-use quorumbench_harness::figures::Combine;
+use quorumbench_config::spec::figures::Combine;
 
 use crate::answer::contest::Choice;
 use crate::answer::findings::{Metric, ObstacleKind, Remark, RuledOut};

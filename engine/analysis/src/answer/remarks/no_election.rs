@@ -1,7 +1,7 @@
 //! The little that a run without any election shows about their rate.
 
-use quorumbench_harness::figures::Figure;
-use quorumbench_harness::text::time_text;
+use quorumbench_config::spec::figures::Figure;
+use quorumbench_config::text::time_text;
 
 use crate::answer::cells::Cell;
 use crate::answer::contest::Choice;

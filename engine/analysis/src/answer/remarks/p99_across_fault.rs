@@ -2,9 +2,9 @@
 //!
 //! Latency has not recovered if p99 stays 30 % and 2 ms above its earlier value, which `stays_slow` checks.
 
+use quorumbench_config::sorting::SharedSort;
+use quorumbench_config::text::time_text;
 use quorumbench_harness::results::PointRecord;
-use quorumbench_harness::sorting::SharedSort;
-use quorumbench_harness::text::time_text;
 use serde::Serialize;
 
 use crate::answer::cells::Cell;

@@ -1,6 +1,6 @@
 //! Points that meet a condition of the SLO, although their slowest trials or their worst region do not.
 
-use quorumbench_harness::figures::Figure;
+use quorumbench_config::spec::figures::Figure;
 
 use crate::answer::compliance::{Compliance, WorseValue, worse_value};
 use crate::answer::findings::Remark;

@@ -2,10 +2,10 @@
 
 use std::path::Path;
 
+use quorumbench_config::spec::Question;
+use quorumbench_config::spec::figures::Figure;
 use quorumbench_harness::diagnosis::warnings::OVERLOADED;
-use quorumbench_harness::figures::Figure;
 use quorumbench_harness::results::{CommandCost, POINT_SCHEMA, StoredRun};
-use quorumbench_harness::spec::Question;
 use serde_json::{Value as Json, json};
 
 use crate::answer::cells::Layout;

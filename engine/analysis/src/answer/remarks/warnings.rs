@@ -1,6 +1,6 @@
 //! The warnings of the best point that none of its values measures. Only a scope of one condition has them.
 
-use quorumbench_harness::text::joined;
+use quorumbench_config::text::joined;
 
 use crate::answer::contest::Choice;
 use crate::answer::findings::Remark;

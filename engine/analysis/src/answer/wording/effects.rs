@@ -2,9 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use quorumbench_harness::figures::{Combine, Figure};
-use quorumbench_harness::sorting::SharedSort;
-use quorumbench_harness::text::{joined, percent_text, thousands};
+use quorumbench_config::sorting::SharedSort;
+use quorumbench_config::spec::figures::{Combine, Figure};
+use quorumbench_config::text::{joined, percent_text, thousands};
 
 use super::values::{best_end, name};
 use crate::answer::findings::{

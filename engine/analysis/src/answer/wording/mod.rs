@@ -2,9 +2,9 @@
 
 use std::cmp::Reverse;
 
-use quorumbench_harness::figures::{Combine, Figure};
-use quorumbench_harness::sorting::SharedSort;
-use quorumbench_harness::text::{bytes_text, joined, percent_text, rate_text, short_time_text, thousands, time_text};
+use quorumbench_config::sorting::SharedSort;
+use quorumbench_config::spec::figures::{Combine, Figure};
+use quorumbench_config::text::{bytes_text, joined, percent_text, rate_text, short_time_text, thousands, time_text};
 
 use super::caveats::{Basis, Caveat, Inequality, UnlimitedResource};
 use super::drill::Drill;

@@ -1,8 +1,8 @@
 //! The values of the metrics as a table, and in words.
 
-use quorumbench_harness::figures::{Combine, Figure, Scale};
-use quorumbench_harness::text::terminal::visible;
-use quorumbench_harness::text::{NONE, joined, percent_text, time_text};
+use quorumbench_config::spec::figures::{Combine, Figure, Scale};
+use quorumbench_config::text::terminal::visible;
+use quorumbench_config::text::{NONE, joined, percent_text, time_text};
 use quorumbench_node::measure::MIN_WAIT_NS;
 
 use super::capitalized;

@@ -6,9 +6,9 @@ use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use quorumbench_config::text::files::MAX_RECORD;
 use quorumbench_harness::results::searched::SEARCHED;
 use quorumbench_harness::results::{Ending, write_manifest};
-use quorumbench_harness::text::files::MAX_RECORD;
 use serde_json::{Value as Json, json};
 
 use super::{INTERLEAVED, Interleaving};

@@ -5,10 +5,10 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
+use quorumbench_config::spec::StoppingRule;
+use quorumbench_config::text::console::note;
+use quorumbench_config::text::precision_line;
 use quorumbench_harness::results::{Coordinates, SIDES, StoredRun};
-use quorumbench_harness::spec::StoppingRule;
-use quorumbench_harness::text::console::note;
-use quorumbench_harness::text::precision_line;
 
 use super::{InterleaveError, Interleaving, failure};
 use crate::ratios::next_check;

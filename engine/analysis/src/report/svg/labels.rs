@@ -1,6 +1,6 @@
 //! Labels that do not collide: those of ticks, and those above a panel.
 
-use quorumbench_harness::sorting::SharedSort;
+use quorumbench_config::sorting::SharedSort;
 
 use super::sheet::SMALL;
 use crate::lists::{bounds, distinct};

@@ -1,6 +1,6 @@
 //! The content of a panel: events, ranges, lines and markers.
 
-use quorumbench_harness::sorting::SharedSort;
+use quorumbench_config::sorting::SharedSort;
 
 use super::labels::{self, LANE_HEIGHT};
 use super::sheet::{PALETTE, PAPER, Pen, Place, SMALL, SOFT, Sheet};

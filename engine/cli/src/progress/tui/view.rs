@@ -3,9 +3,9 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
+use quorumbench_config::sorting::SharedSort;
+use quorumbench_config::text::{thousands, time_text};
 use quorumbench_harness::results::PointRecord;
-use quorumbench_harness::sorting::SharedSort;
-use quorumbench_harness::text::{thousands, time_text};
 use ratatui::Frame;
 use ratatui::layout::{Constraint, Layout, Rect};
 use ratatui::style::{Color, Modifier, Style};
@@ -161,14 +161,14 @@ impl TuiView {
 
 #[cfg(test)]
 mod tests {
+    use quorumbench_harness::cluster::Phase;
+    use quorumbench_harness::results::{POINT_SCHEMA, Percentiles};
+    use quorumbench_node::measure::live::Figures;
     use ratatui::Terminal;
     use ratatui::backend::TestBackend;
     use serde_json::json;
 
     use super::*;
-    use quorumbench_harness::cluster::Phase;
-    use quorumbench_harness::results::{POINT_SCHEMA, Percentiles};
-    use quorumbench_node::measure::live::Figures;
 
     fn point(protocol: &str, rate: f64, p99_us: u64) -> PointRecord {
         let times = Percentiles { p50: p99_us * 500, p99: p99_us * 1000, count: 1, ..Percentiles::default() };

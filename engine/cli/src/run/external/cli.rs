@@ -5,22 +5,22 @@ use std::sync::atomic::AtomicBool;
 use std::time::{Duration, Instant, SystemTime};
 
 use clap::Args;
-use quorumbench_harness::host::{self, instructions};
-use quorumbench_harness::results::{Ending, StoredRun, stamped_folder};
-use quorumbench_harness::spec::{CounterName, MIN_ROUNDS, StoppingRule, duration_ns};
-use quorumbench_harness::text::console::{CommandError, note, print, say, stop_on_signals, typed};
-use quorumbench_harness::text::precision_line;
-use serde_json::json;
-
-use super::{ExternalError, MeasuredProgram};
-use crate::progress::turn_text;
-use crate::run::output::{Form, draw, places_text, store_findings, texts};
 use quorumbench_analysis::answer::Answer;
 use quorumbench_analysis::compare::cli::{gate, metric, percent};
 use quorumbench_analysis::compare::judgement::Request;
 use quorumbench_analysis::compare::{INTERLEAVED, Metric, SIDES};
 use quorumbench_analysis::ratios::next_check;
 use quorumbench_analysis::verdict::{FailOn, Failure, Verdict};
+use quorumbench_config::spec::{CounterName, MIN_ROUNDS, StoppingRule, duration_ns};
+use quorumbench_config::text::console::{CommandError, note, print, say, stop_on_signals, typed};
+use quorumbench_config::text::precision_line;
+use quorumbench_harness::results::{Ending, StoredRun, stamped_folder};
+use quorumbench_machines::host::{self, instructions};
+use serde_json::json;
+
+use super::{ExternalError, MeasuredProgram};
+use crate::progress::turn_text;
+use crate::run::output::{Form, draw, places_text, store_findings, texts};
 
 /// Measures a program of your own, alone or in turn with an older build of it.
 #[derive(Debug, Args)]

@@ -19,21 +19,20 @@ use std::process::{Command, ExitStatus, Stdio};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::SystemTime;
 
-use quorumbench_harness::host::fingerprint::{fingerprint_hash, fingerprint_of};
-use quorumbench_harness::host::instructions::{Callgrind, HardwareCounter, Instructions};
-use quorumbench_harness::host::{self, CoreTimes, Interference, Root};
+use quorumbench_analysis::compare::CRASHED;
+use quorumbench_config::spec::CounterName;
+use quorumbench_config::text::console::note;
+use quorumbench_config::text::files::{MAX_RECORD, decode};
+use quorumbench_config::text::shortened;
 use quorumbench_harness::results::{
     Ending, POINT_SCHEMA, Percentiles, PointWarning, ReadError, StoreError, StoredRun, encode_histogram, write_manifest,
 };
-use quorumbench_harness::spec::CounterName;
-use quorumbench_harness::text::console::note;
-use quorumbench_harness::text::files::{MAX_RECORD, decode};
-use quorumbench_harness::text::shortened;
+use quorumbench_machines::host::fingerprint::{fingerprint_hash, fingerprint_of};
+use quorumbench_machines::host::instructions::{Callgrind, HardwareCounter, Instructions};
+use quorumbench_machines::host::{self, CoreTimes, Interference, Root};
 use quorumbench_node::measure::histogram;
 use quorumbench_transports::usage::children_cpu_ns;
 use serde_json::{Value as Json, json};
-
-use quorumbench_analysis::compare::CRASHED;
 
 pub(crate) mod cli;
 pub(crate) mod objects;

@@ -5,11 +5,10 @@ use std::process::{Child, ChildStdout, ExitStatus};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;
 
-use quorumbench_harness::text::files::MAX_OUTPUT;
+use quorumbench_analysis::compare::wait;
+use quorumbench_config::text::files::MAX_OUTPUT;
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use rustix::io::retry_on_intr;
-
-use quorumbench_analysis::compare::wait;
 
 /// Waits for a program whose standard output is a pipe, and returns that output too. Beyond the limit the pipe is closed,
 /// which also stops those children of the program that write to it.

@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 use hdrhistogram::Histogram;
+use quorumbench_config::spec::duration_ns;
+use quorumbench_config::text::files::MAX_OUTPUT;
 use quorumbench_harness::results::{decode_histogram, named};
-use quorumbench_harness::spec::duration_ns;
-use quorumbench_harness::text::files::MAX_OUTPUT;
 use quorumbench_node::measure::{LONGEST_NS, histogram};
 use serde::Deserialize;
 use serde_json::{Map, Value as Json};

@@ -115,7 +115,7 @@ impl Verdict {
     }
 
     /// Describes a violation in one line, without the words "not linearizable:".
-    pub(crate) fn detail(&self) -> String {
+    pub fn detail(&self) -> String {
         self.to_string().split_whitespace().skip(2).collect::<Vec<_>>().join(" ")
     }
 }

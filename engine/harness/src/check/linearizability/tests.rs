@@ -1,8 +1,9 @@
 //! Tests with hand-made histories, histories of a real register, and a brute-force checker to agree with.
 
+use quorumbench_protocols::Prng;
+
 use super::*;
 use crate::check::history::{Op, OperationOutcome};
-use quorumbench_protocols::Prng;
 
 fn bytes(value: u64) -> Bytes {
     value.to_string().into()

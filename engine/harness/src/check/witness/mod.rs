@@ -38,19 +38,21 @@
 //! time, each with its number of commands. Commands that depend on answers are kept in the stream, without their filler. Results
 //! and applied commands are kept as 64-bit digests.
 
+use std::collections::BTreeMap;
+
 use bytes::BytesMut;
+use quorumbench_config::spec::{Fault, MachineName, Point, ProtocolName, fewest_voters};
 use quorumbench_node::load::CommandStream;
 use quorumbench_node::load::batch::{BatchHead, Commands, Writer};
 use quorumbench_node::replica::machine::{Kv, Machine, Null};
 use quorumbench_protocols::{Feature, NodeId, Payload, PeerSet, quorum};
-use std::collections::BTreeMap;
-
-use crate::spec::{Fault, MachineName, Point, ProtocolName, fewest_voters};
 
 mod violation;
 
-pub use quorumbench_node::client::trace::{Asked, ClientTrace, Served};
-pub use quorumbench_node::replica::trace::{Applied, ReplicaTrace, Skipped, Stored, content, digest};
+pub(crate) use quorumbench_node::client::trace::ClientTrace;
+pub use quorumbench_node::client::trace::{Asked, Served};
+pub use quorumbench_node::replica::trace::{Applied, content, digest};
+pub(crate) use quorumbench_node::replica::trace::{ReplicaTrace, Skipped, Stored};
 pub use violation::WitnessViolation;
 
 /// Trace of a run, to be verified.
@@ -170,7 +172,7 @@ impl Trace {
     }
 
     /// Returns each group's batches in the order of its log, with what their clients saw.
-    pub(crate) fn logs(&self) -> Result<BTreeMap<u16, Vec<(Applied, Asked)>>, WitnessViolation> {
+    pub fn logs(&self) -> Result<BTreeMap<u16, Vec<(Applied, Asked)>>, WitnessViolation> {
         let log = |(group, trace): (u16, GroupTrace<'_>)| {
             let order = trace.agreed_order(true)?;
             trace.exactly_once(&order)?;

@@ -2,6 +2,7 @@
 #![expect(clippy::disallowed_types, reason = "a baseline is the smallest protocol to test with")]
 
 use bytes::{Bytes, BytesMut};
+use quorumbench_config::spec::MachineName;
 use quorumbench_node::load::batch::{BatchHead, Writer};
 use quorumbench_node::load::request::Request;
 use quorumbench_node::replica::machine::Null;
@@ -10,7 +11,6 @@ use quorumbench_protocols::baselines::Star;
 use quorumbench_protocols::{Config, Frame, Head, Nanos, NodeId, Payload, Protocol, Transmit};
 
 use super::{Trace, WitnessViolation};
-use crate::spec::MachineName;
 
 fn node(id: NodeId) -> Node<Star, Null> {
     Node::new(id, Star::new(&Config { window: 2, ..Config::new(id, 3) }, 1), StorageMode::Immediate)

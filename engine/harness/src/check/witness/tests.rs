@@ -1,12 +1,13 @@
 //! Correct traces pass, and each mutation of one violates the expected property.
 
-use super::*;
-use crate::spec::Keys;
 use bytes::Bytes;
+use quorumbench_config::spec::Keys;
 use quorumbench_node::load::Mix;
 use quorumbench_node::load::command::{DrawnCommand, Verb};
 use quorumbench_node::load::kv::Status;
 use quorumbench_protocols::Prng;
+
+use super::*;
 
 const KV: Mix = Mix::Kv { payload: 8, reads: 0.5, keys: Keys::Uniform { count: 20 } };
 const REPLICAS: usize = 3;

@@ -3,6 +3,8 @@
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, SystemTime};
 
+use quorumbench_config::spec::{Fault, Point, Run};
+use quorumbench_machines::process::error::DriveError;
 use quorumbench_node::measure::Window;
 use quorumbench_protocols::Nanos;
 
@@ -11,8 +13,6 @@ use super::faults::{FaultPlan, Pacer, Progress};
 use super::nodes::client::max_drain;
 use super::real::sharing::{MachineTimes, MachineUse};
 use super::reports::control::{Begun, Phase};
-use crate::process::error::DriveError;
-use crate::spec::{Fault, Point, Run};
 
 /// Time limit for a fresh cluster to answer its first request, and for clients to end after their own deadline.
 pub const PATIENCE: Duration = Duration::from_secs(15);

@@ -1,5 +1,6 @@
 //! Tests of the conductor.
 
+use quorumbench_config::spec::Spec;
 use quorumbench_transports::Clock;
 
 use super::*;
@@ -7,7 +8,6 @@ use crate::cluster::faults::FaultTarget;
 use crate::cluster::faults::outcome::ClusterReport;
 use crate::cluster::reports::control::{Control, Notice};
 use crate::cluster::reports::orders::{Order, ReplicaStatus};
-use crate::spec::Spec;
 
 /// A cluster on a test clock, whose client stands still once it is ready.
 struct Frozen {
@@ -52,7 +52,7 @@ impl FaultTarget for Frozen {
 
     fn power_off(&mut self, _: usize) {}
 
-    fn set_loss(&mut self, _: &[crate::packets::LinkLoss]) {}
+    fn set_loss(&mut self, _: &[quorumbench_machines::packets::LinkLoss]) {}
 
     fn restart(&mut self, _: usize) -> Result<(), DriveError> {
         Ok(())

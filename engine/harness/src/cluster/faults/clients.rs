@@ -1,10 +1,9 @@
 //! Injects faults into clients.
 
+use quorumbench_config::spec::FaultKind;
 use quorumbench_node::client::Client;
 use quorumbench_node::load::surge::Surge;
 use quorumbench_protocols::Nanos;
-
-use crate::spec::FaultKind;
 
 /// Begins or ends a change of the load, or a pause or the crash of a client with a workload. Returns whether the client
 /// stopped or went on.

@@ -1,16 +1,16 @@
 //! The record of a fault: whom it hit, when, and how far these replicas fell behind.
 
+use quorumbench_config::spec::{Fault, Nodes, Point, Target};
+use quorumbench_config::text::joined;
 use quorumbench_node::replica::rollback::Rollback;
 use quorumbench_protocols::{Nanos, NodeId, PeerSet};
 
 use super::roster::Hit;
 use crate::cluster::reports::orders::{NodeSet, Sides};
-use crate::spec::{Fault, Nodes, Point, Target};
-use crate::text::joined;
 
 /// Record of one fault.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Done {
+pub struct Done {
     /// Nothing until the fault begins.
     pub(super) hit: Hit,
     /// Time of the order that started the fault.

@@ -1,11 +1,11 @@
 //! The downtime that no fault accounts for: the longest wait, which SLOs judge, and the outage that an answer mentions.
 
+use quorumbench_config::spec::Point;
 use quorumbench_node::measure::{Outage, Recording, Wait, Window};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::cluster::reports::event::{Event, has_election};
-use crate::spec::Point;
 
 /// The longest time in which commands waited and none succeeded, whether or not that counts as an outage.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize, JsonSchema)]
@@ -18,9 +18,9 @@ pub struct LongestWait {
 
 /// The measurements of a point in which its waits show.
 pub(crate) struct Downtime<'a> {
-    pub(crate) point: &'a Point,
-    pub(crate) recording: &'a Recording,
-    pub(crate) events: &'a [Event],
+    pub point: &'a Point,
+    pub recording: &'a Recording,
+    pub events: &'a [Event],
 }
 
 impl Downtime<'_> {

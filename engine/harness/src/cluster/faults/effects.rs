@@ -9,6 +9,8 @@
 use std::collections::BTreeSet;
 use std::ops::Range;
 
+use quorumbench_config::sorting::SharedSort;
+use quorumbench_config::spec::{Arrival, Fault, FaultKind, Point};
 use quorumbench_node::measure::{BIN_NS, Effect, MIN_WAIT_NS, Outage, SLICE_NS, Stream, Timeline, Window};
 use quorumbench_protocols::{NodeId, PeerSet};
 
@@ -18,21 +20,19 @@ use super::recovery::{Aftermath, Demand};
 use super::report::{FaultReport, gap_ns};
 use crate::cluster::faults::downtime::MIN_OTHER_OUTAGE_NS;
 use crate::cluster::reports::event::{Event, has_election, voters_up};
-use crate::sorting::SharedSort;
-use crate::spec::{Arrival, Fault, FaultKind, Point};
 
 /// The measurements from which effects are found.
-pub(crate) struct Evidence<'a> {
-    pub(crate) point: &'a Point,
-    pub(crate) window: Window,
-    pub(crate) timeline: &'a Timeline,
-    pub(crate) events: &'a [Event],
-    pub(crate) faults: &'a [FaultReport],
-    pub(crate) done: &'a [(Fault, Done)],
+pub struct Evidence<'a> {
+    pub point: &'a Point,
+    pub window: Window,
+    pub timeline: &'a Timeline,
+    pub events: &'a [Event],
+    pub faults: &'a [FaultReport],
+    pub done: &'a [(Fault, Done)],
     /// `None` in a closed loop.
     pub(crate) offer: Option<&'a Offer>,
     /// For each replica of a store, the writes that it has of each replica; empty lists for other protocols.
-    pub(crate) writes: &'a [&'a [u64]],
+    pub writes: &'a [&'a [u64]],
 }
 
 /// A long wait, in nanoseconds from the start of the window.
@@ -44,7 +44,7 @@ struct Wait {
 
 impl Evidence<'_> {
     /// Returns the effect of each fault, and the outages that none of them began.
-    pub(crate) fn effects(&self) -> (Vec<Effect>, Vec<Outage>) {
+    pub fn effects(&self) -> (Vec<Effect>, Vec<Outage>) {
         let usual_p99_ns = self.timeline.p99(0..(self.first_start() / SLICE_NS) as usize);
         let usual_trip_ns = usual_p99_ns.unwrap_or(4 * self.point.longest_way().as_nanos() as u64);
         let baseline_per_s =
@@ -136,7 +136,7 @@ impl Evidence<'_> {
     }
 
     /// Returns the longest of all waits, however usual it is, except those on the small side of a partition.
-    pub(crate) fn longest_wait_ns(&self) -> u64 {
+    pub fn longest_wait_ns(&self) -> u64 {
         self.waits().filter(|wait| self.cut_off_by(wait).is_none()).map(|wait| wait.length_ns()).max().unwrap_or(0)
     }
 

@@ -4,6 +4,7 @@ use std::ops::ControlFlow;
 use std::thread;
 use std::time::Duration;
 
+use quorumbench_config::spec::FaultKind;
 use quorumbench_protocols::{Frame, Head, Nanos, NodeId, PeerSet};
 use quorumbench_transports::Transport;
 use quorumbench_transports::shape::Faulty;
@@ -13,49 +14,48 @@ use crate::cluster::nodes::replica::Replica;
 use crate::cluster::reports::control::LOOK_NS;
 use crate::cluster::reports::event::EventKind;
 use crate::cluster::reports::orders::{Links, Order, ReplicaStatus, Shared, Sides};
-use crate::spec::FaultKind;
 
 /// Faults in progress on a replica, in real or virtual time.
 #[derive(Debug, Default)]
-pub(crate) struct ActiveFaults {
+pub struct ActiveFaults {
     /// Takes no turns. Frames to it are queued.
-    pub(crate) paused: bool,
+    pub paused: bool,
     /// Set after a power-off. The replica is paused until it is told to die.
-    pub(crate) is_off: bool,
+    pub is_off: bool,
     /// Loses all frames, whatever the sides. Its connections stay open.
     isolated: bool,
     /// Loses frames from and to the other side.
     sides: Option<Sides>,
     /// Loses frames over these links.
     cuts: Vec<Links>,
-    pub(crate) slowdowns: Slowdowns,
+    pub slowdowns: Slowdowns,
     /// Bytes received when the last fault ended.
-    pub(crate) received: u64,
+    pub received: u64,
     /// Each fault has a target of its own, because another may end before the replica has reached the first.
-    pub(crate) behind: Vec<CatchUpTarget>,
+    pub behind: Vec<CatchUpTarget>,
 }
 
 /// The ways in which a replica is slowed down. Real and virtual time each name all fields, so that neither can miss a new one.
 #[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct Slowdowns {
+pub struct Slowdowns {
     /// Extra delay of outgoing frames.
-    pub(crate) link: Duration,
+    pub link: Duration,
     /// Extra time of each sync.
-    pub(crate) disk: Duration,
+    pub disk: Duration,
     /// Extra time of each turn, in multiples of its own.
     pub(crate) cpu: u32,
 }
 
 /// The slot that other replicas had reached when a fault ended, and the bytes that this one had received.
 #[derive(Debug)]
-pub(crate) struct CatchUpTarget {
+pub struct CatchUpTarget {
     slot: u64,
     received: u64,
 }
 
 impl ActiveFaults {
     /// Carries out an order to replica `id`, which has got `received` bytes so far. Returns the event to record.
-    pub(crate) fn follow(
+    pub fn follow(
         &mut self,
         now: Nanos,
         order: Order,
@@ -77,7 +77,7 @@ impl ActiveFaults {
     }
 
     /// Carries out the part of an order that needs nothing of the replica itself.
-    pub(crate) fn take(&mut self, order: Order, id: NodeId, received: u64) -> Option<EventKind> {
+    pub fn take(&mut self, order: Order, id: NodeId, received: u64) -> Option<EventKind> {
         match order {
             Order::Die => return (!self.is_off).then_some(EventKind::Killed),
             Order::Transfer { .. } => return Some(EventKind::Transfer),
@@ -100,13 +100,13 @@ impl ActiveFaults {
 
     /// Removes the targets that a replica has reached with `delivered` slots and `received` bytes, and returns an event for
     /// each.
-    pub(crate) fn catch_up(&mut self, delivered: u64, received: u64) -> Vec<EventKind> {
+    pub fn catch_up(&mut self, delivered: u64, received: u64) -> Vec<EventKind> {
         let reached = self.behind.extract_if(.., |target| delivered >= target.slot);
         reached.map(|target| EventKind::CaughtUp { slot: target.slot, bytes: received - target.received }).collect()
     }
 
     /// Returns whether frames from one node to another are lost, if this replica is one of the two.
-    pub(crate) fn loses(&self, from: NodeId, to: NodeId) -> bool {
+    pub fn loses(&self, from: NodeId, to: NodeId) -> bool {
         let is_split = self.sides.is_some_and(|sides| sides.separates(from, to));
         self.isolated || is_split || self.cuts.iter().any(|cut| cut.includes(from, to))
     }

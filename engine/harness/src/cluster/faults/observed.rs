@@ -2,14 +2,14 @@
 
 use std::cmp::Reverse;
 
+use quorumbench_config::sorting::SharedSort;
+use quorumbench_config::spec::FaultKind;
 use quorumbench_node::measure::{Effect, MIN_WAIT_NS, Outage, Timeline, Window};
 use quorumbench_protocols::{Nanos, NodeId, PeerSet};
 
 use super::report::{FaultReport, gap_ns};
 use crate::cluster::faults::downtime::{MIN_OTHER_OUTAGE_NS, longest_usual_wait_ns};
 use crate::cluster::reports::system::SystemReport;
-use crate::sorting::SharedSort;
-use crate::spec::FaultKind;
 
 /// The kind of such a fault in results.
 pub const OBSERVED: &str = "observed";

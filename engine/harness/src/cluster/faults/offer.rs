@@ -2,13 +2,13 @@
 
 use std::ops::Range;
 
+use quorumbench_config::spec::Point;
 use quorumbench_node::load::surge::Surge;
 use quorumbench_node::measure::BIN_NS;
 use quorumbench_protocols::Nanos;
 
 use super::clients::surge_of;
 use super::report::FaultReport;
-use crate::spec::Point;
 
 /// The rate of an open loop over the window.
 pub(crate) struct Offer {

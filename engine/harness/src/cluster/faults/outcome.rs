@@ -1,6 +1,10 @@
 //! The reports of all nodes of a cluster that has ended.
 
 use hdrhistogram::Histogram;
+use quorumbench_config::spec::Point;
+use quorumbench_machines::packets::PacketsReport;
+use quorumbench_machines::process::error::DriveError;
+use quorumbench_machines::remote::HostsReport;
 use quorumbench_node::measure::{OperationRecording, Recording, Timeline, Window};
 use quorumbench_node::replica::node::NodeStats;
 use quorumbench_protocols::NodeId;
@@ -11,37 +15,33 @@ use crate::cluster::reports::control::Control;
 use crate::cluster::reports::event::Event;
 use crate::cluster::reports::node_report::NodeReport;
 use crate::cluster::reports::system::SystemReport;
-use crate::packets::PacketsReport;
-use crate::process::error::DriveError;
-use crate::remote::HostsReport;
-use crate::spec::Point;
 
 /// Results of all nodes of a cluster.
 #[derive(Debug, Default)]
 pub struct ClusterReport {
     /// Reports by node id.
-    pub(crate) nodes: Vec<NodeReport>,
+    pub nodes: Vec<NodeReport>,
     /// CPU time of all other processes in the window.
-    pub(crate) elsewhere_cpu_ns: u64,
+    pub elsewhere_cpu_ns: u64,
     /// Observations on other hosts, if the nodes ran there.
-    pub(crate) hosts: Option<HostsReport>,
+    pub hosts: Option<HostsReport>,
     /// Statistics and lateness of emulated links that carry real packets.
-    pub(crate) packets: Option<(PacketsReport, Histogram<u64>)>,
-    pub(crate) system: Option<SystemReport>,
+    pub packets: Option<(PacketsReport, Histogram<u64>)>,
+    pub system: Option<SystemReport>,
     /// An error that has left the measurements intact.
-    pub(crate) failure: Option<DriveError>,
+    pub failure: Option<DriveError>,
     /// The longest wait of a client, or for a member. [`Self::faults`] finds it, if the point has a timeline.
-    pub(crate) longest_wait_ns: u64,
+    pub longest_wait_ns: u64,
 }
 
 impl ClusterReport {
-    pub(crate) fn elections(&self) -> u64 {
+    pub fn elections(&self) -> u64 {
         self.nodes.iter().flat_map(|node| &node.leading).map(|leading| leading.elections).sum()
     }
 
     /// Returns the slots that all groups decided in the window. If no replica has all groups, they follow from the slots of all
     /// copies, and are too few by those that a replica missed while it was down.
-    pub(crate) fn slots(&self, point: &Point) -> u64 {
+    pub fn slots(&self, point: &Point) -> u64 {
         let of_nodes = self.nodes.iter().take(point.replica_nodes()).map(|node| node.stats).enumerate();
         let replicas = point.by_replica(of_nodes, NodeStats::plus);
         if point.has_partial_replicas() {
@@ -80,7 +80,7 @@ impl ClusterReport {
     }
 
     /// Returns the reports of a plan's faults, and adds the service after each to the timeline.
-    pub(crate) fn faults(
+    pub fn faults(
         &mut self,
         point: &Point,
         plan: FaultPlan,

@@ -17,6 +17,7 @@
 //! In real time, the window ends up to 45 ms after the last awaited response. A result's `window_ns` has the window's
 //! actual length.
 
+use quorumbench_config::spec::{Fault, FaultKind, Nodes, Point, Target};
 use quorumbench_node::measure::Window;
 use quorumbench_protocols::quorum::majority;
 use quorumbench_protocols::{Nanos, NodeId};
@@ -25,7 +26,6 @@ use super::done::Done;
 use super::plan::FaultPlan;
 use crate::cluster::reports::control::Control;
 use crate::cluster::reports::event::{Event, EventKind, voters_up};
-use crate::spec::{Fault, FaultKind, Nodes, Point, Target};
 
 /// Decides when a point may take its next step.
 pub(crate) struct Pacer<'a> {
@@ -39,7 +39,7 @@ pub(crate) struct Pacer<'a> {
 
 /// State of a point since its last step.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Progress {
+pub enum Progress {
     /// The step has not taken effect, or answers are missing.
     Waiting,
     /// Enough commands were answered.

@@ -3,6 +3,10 @@
 use std::cmp::Reverse;
 use std::mem::discriminant;
 
+use quorumbench_config::sorting::SharedSort;
+use quorumbench_config::spec::{Fault, FaultKind, Nodes, Point, Target};
+use quorumbench_machines::packets::LinkLoss;
+use quorumbench_machines::process::error::DriveError;
 use quorumbench_node::measure::Window;
 use quorumbench_node::replica::reconfiguration::{Reconfiguration, WantedVoters};
 use quorumbench_protocols::{Nanos, NodeId, PeerSet};
@@ -12,10 +16,6 @@ use super::roster::{Hit, Roster, both, only};
 use crate::cluster::reports::control::Control;
 use crate::cluster::reports::event::EventKind;
 use crate::cluster::reports::orders::{Links, Order, ReplicaStatus, Sides};
-use crate::packets::LinkLoss;
-use crate::process::error::DriveError;
-use crate::sorting::SharedSort;
-use crate::spec::{Fault, FaultKind, Nodes, Point, Target};
 
 /// A cluster that faults can be injected into. Replicas are numbered by their ids.
 pub trait FaultTarget {
@@ -55,7 +55,7 @@ pub trait FaultTarget {
 
 /// The faults of a point, injected when they are due.
 #[derive(Debug)]
-pub(crate) struct FaultPlan {
+pub struct FaultPlan {
     faults: Vec<Fault>,
     /// Start and index of each fault that is still to come, the next one last.
     begins: Vec<(Nanos, usize)>,
@@ -80,7 +80,7 @@ pub(crate) struct FaultPlan {
 const LOOK_AGAIN_NS: u64 = 1_000_000;
 
 impl FaultPlan {
-    pub(crate) fn new(faults: &[Fault], point: &Point, window: Window, seed: u64) -> Self {
+    pub fn new(faults: &[Fault], point: &Point, window: Window, seed: u64) -> Self {
         let begin = |(index, fault): (usize, &Fault)| (window.from + fault.at.as_nanos() as u64, index);
         let mut begins: Vec<_> = faults.iter().enumerate().map(begin).collect();
         begins.shared_sort_by_key(|&begin| Reverse(begin));
@@ -100,7 +100,7 @@ impl FaultPlan {
     }
 
     /// Returns the latest time for the next turn; [`Nanos::NEVER`] if nothing is left to do.
-    pub(crate) fn next_at(&self, now: Nanos) -> Nanos {
+    pub fn next_at(&self, now: Nanos) -> Nanos {
         let at = |steps: &[(Nanos, usize)]| steps.last().map_or(Nanos::NEVER, |&(at, _)| at);
         let begin = at(&self.begins);
         // A fault that is due and still listed has found no target.
@@ -112,7 +112,7 @@ impl FaultPlan {
 
     /// Starts and ends faults that are due. A fault waits while it has no target, or while another of its kind is in
     /// progress on its target, so that each has a start and an end of its own. Later faults wait with it.
-    pub(crate) fn turn(&mut self, now: Nanos, cluster: &mut dyn FaultTarget) -> Result<(), DriveError> {
+    pub fn turn(&mut self, now: Nanos, cluster: &mut dyn FaultTarget) -> Result<(), DriveError> {
         self.turned_at = now;
         self.sample(now, cluster);
         while let Some((_, index)) = self.ends.pop_if(|(at, _)| *at <= now) {
@@ -148,7 +148,7 @@ impl FaultPlan {
     }
 
     /// Returns whether no fault is left to start or end.
-    pub(crate) fn is_over(&self) -> bool {
+    pub fn is_over(&self) -> bool {
         self.begins.is_empty() && self.ends.is_empty()
     }
 

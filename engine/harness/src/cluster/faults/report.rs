@@ -5,6 +5,9 @@
 
 use std::ops::Range;
 
+use quorumbench_config::fault_kinds::FaultEffect;
+use quorumbench_config::sorting::SharedSort;
+use quorumbench_config::spec::{Fault, FaultKind, Point};
 use quorumbench_node::measure::{BIN_NS, Fate, MIN_WAIT_NS, Timeline, Window};
 use quorumbench_protocols::{Nanos, NodeId};
 use schemars::JsonSchema;
@@ -13,9 +16,6 @@ use serde::{Deserialize, Serialize};
 use super::done::{Done, Sample};
 use crate::cluster::reports::event::{Event, EventKind, VotersUp, voters_up};
 use crate::cluster::reports::orders::{Sides, add_rollbacks};
-use crate::fault_kinds::FaultEffect;
-use crate::sorting::SharedSort;
-use crate::spec::{Fault, FaultKind, Point};
 
 /// Effects of one fault. Fields that do not apply, or that did not happen within the window, are `None`.
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -66,7 +66,7 @@ pub struct FaultReport {
 }
 
 /// Returns the effects of a plan's faults. The times of events may be off by `clock_error_ns`.
-pub(crate) fn of(
+pub fn of(
     faults: &[(Fault, Done)],
     point: &Point,
     window: Window,
@@ -170,7 +170,7 @@ struct Scope {
 }
 
 impl FaultReport {
-    pub(crate) fn none(kind: FaultKind, node: Option<NodeId>) -> Self {
+    pub fn none(kind: FaultKind, node: Option<NodeId>) -> Self {
         Self {
             kind,
             node,

@@ -1,9 +1,9 @@
 //! The replicas of a cluster as its faults leave them, and the choice of a fault's targets among them.
 
+use quorumbench_config::spec::{Fault, FaultKind, Point, Target};
 use quorumbench_protocols::{NodeId, PeerSet, Prng};
 
 use crate::cluster::reports::orders::{Links, NodeSet};
-use crate::spec::{Fault, FaultKind, Point, Target};
 
 /// The roles of all replicas.
 #[derive(Debug)]

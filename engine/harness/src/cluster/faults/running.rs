@@ -2,16 +2,16 @@
 
 use std::time::Duration;
 
+use quorumbench_config::installed::Installed;
+use quorumbench_config::spec::{Point, Run};
+use quorumbench_machines::packets::Network;
+use quorumbench_machines::process::error::DriveError;
 use quorumbench_protocols::Nanos;
 
 use super::FaultTarget;
 use super::outcome::ClusterReport;
 use crate::cluster::nodes::setup::NodeSetup;
 use crate::cluster::reports::control::{Begun, Control, LOOK_NS};
-use crate::installed::Installed;
-use crate::packets::Network;
-use crate::process::error::DriveError;
-use crate::spec::{Point, Run};
 
 /// Time in which every node on this machine learns of a schedule.
 pub(crate) const LEAD_NS: u64 = LOOK_NS + 5_000_000;
@@ -31,7 +31,7 @@ pub(crate) static SYSTEM_RUNNER: Installed<SystemRunner> = Installed::empty();
 type FitRun = fn(&Point, Run, &mut dyn FnMut() -> bool) -> Result<Run, DriveError>;
 
 /// Starts a cluster and its clients. It calls the last argument every few milliseconds, and gives up if that returns false.
-pub type StartCluster =
+pub(crate) type StartCluster =
     fn(&Point, Run, &[NodeSetup], &Control, Network, &mut dyn FnMut() -> bool) -> Result<Box<dyn Cluster>, DriveError>;
 
 /// A running cluster with its clients, in threads, processes or virtual time. Dropping it ends all of them.

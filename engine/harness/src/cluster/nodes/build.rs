@@ -2,6 +2,11 @@
 
 use std::io;
 
+use quorumbench_config::installed::Installed;
+use quorumbench_config::spec::keys::{BLOCKING, MAX_BURST, MAX_QUEUE, MAX_RATE, POLICY, TRAILING_SLOTS};
+use quorumbench_config::spec::settings::byzantine::ByzantineName;
+use quorumbench_config::spec::settings::shedding::Policy;
+use quorumbench_config::spec::{Batch, EntryName, MachineName, Point};
 use quorumbench_node::relays::{RelayOptions, Relaying};
 use quorumbench_node::replica::machine::AnyMachine;
 use quorumbench_node::replica::node::{
@@ -19,11 +24,6 @@ use super::setup::NodeSetup;
 use crate::cluster::reports::control::Control;
 use crate::cluster::reports::orders::AppliedSlots;
 use crate::cluster::reports::work::Prices;
-use crate::installed::Installed;
-use crate::spec::keys::{BLOCKING, MAX_BURST, MAX_QUEUE, MAX_RATE, POLICY, TRAILING_SLOTS};
-use crate::spec::settings::byzantine::ByzantineName;
-use crate::spec::settings::shedding::Policy;
-use crate::spec::{Batch, EntryName, MachineName, Point};
 
 /// The builder of each protocol with a log, by its name.
 pub(crate) static BUILDERS: Installed<(&str, Builder)> = Installed::empty();
@@ -50,7 +50,7 @@ impl Builder {
         }
     }
 
-    pub(crate) fn at(point: &Point) -> Self {
+    pub fn at(point: &Point) -> Self {
         let found = BUILDERS.iter().find(|(name, _)| *name == point.cluster.protocol.name());
         found.expect("only a protocol with replicas of a log gets here").1
     }
@@ -396,9 +396,10 @@ impl ReplicaWithLog {
 
 #[cfg(test)]
 mod tests {
+    use quorumbench_config::spec::Spec;
+
     use super::*;
     use crate::cluster::nodes::setup::RecordOptions;
-    use crate::spec::Spec;
 
     #[test]
     fn a_replica_recovers_from_its_log_or_starts_empty_without_one() {

@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+use quorumbench_config::installed::Installed;
+use quorumbench_config::spec::{Durability, Keys, MachineName, PARTIAL_BATCHES, Point};
 use quorumbench_node::client::{Client, ClientOptions};
 use quorumbench_node::load::keys::KeyChooser;
 use quorumbench_node::load::planner::{PlannedMix, Planner};
@@ -11,11 +13,9 @@ use quorumbench_protocols::{NodeId, ReadMode};
 
 use super::resources::resources_of;
 use super::setup::RecordOptions;
-use crate::installed::Installed;
-use crate::spec::{Durability, Keys, MachineName, PARTIAL_BATCHES, Point};
 
 /// Returns a family's source of a client's commands, from the client's id and seed, and whether the run is checked.
-pub type NewWorkload = fn(&Point, NodeId, u64, bool) -> Option<Box<dyn quorumbench_node::client::Workload>>;
+pub(crate) type NewWorkload = fn(&Point, NodeId, u64, bool) -> Option<Box<dyn quorumbench_node::client::Workload>>;
 pub(crate) static WORKLOADS: Installed<NewWorkload> = Installed::empty();
 
 pub(crate) fn client(point: &Point, id: NodeId, seed: u64, record: RecordOptions) -> Client {

@@ -1,18 +1,17 @@
 //! Estimates the keys and the bytes that a load writes, so that replicas can take their memory and disk space before it begins.
 
+use quorumbench_config::spec::{Arrival, Batch, Point, Run};
 use quorumbench_node::settings::{Keys, MachineName, OperationKind};
 use quorumbench_protocols::Head;
 use serde::{Deserialize, Serialize};
-
-use crate::spec::{Arrival, Batch, Point, Run};
 
 /// The keys that a key-value machine is expected to gain.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Footprint {
     /// Keys in each consensus group.
-    pub(crate) keys: usize,
+    pub keys: usize,
     /// Bytes of a key and its value.
-    pub(crate) entry_bytes: usize,
+    pub entry_bytes: usize,
 }
 
 impl Footprint {
@@ -92,11 +91,11 @@ const BYTES_PER_KEY: usize = 48;
 mod tests {
     use std::collections::BTreeSet;
 
+    use quorumbench_config::spec::Spec;
+    use quorumbench_node::load::zipf::Zipf;
     use quorumbench_protocols::Prng;
 
     use super::*;
-    use crate::spec::Spec;
-    use quorumbench_node::load::zipf::Zipf;
 
     #[test]
     fn the_estimate_is_within_three_percent_of_the_keys_drawn() {

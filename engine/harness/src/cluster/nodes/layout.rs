@@ -2,13 +2,12 @@
 
 use std::collections::BTreeSet;
 
+use quorumbench_config::sorting::SharedSort;
+use quorumbench_config::spec::{Pin, Point, ProtocolName};
+use quorumbench_machines::host::{self, cpus};
 use quorumbench_protocols::NodeId;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-
-use crate::host::{self, cpus};
-use crate::sorting::SharedSort;
-use crate::spec::{Pin, Point, ProtocolName};
 
 /// The CPUs of a point's pinned threads.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -47,7 +46,7 @@ impl CpuLayout {
     }
 
     /// Returns each CPU once.
-    pub(crate) fn in_use(&self) -> Vec<usize> {
+    pub fn in_use(&self) -> Vec<usize> {
         self.nodes.iter().chain(&self.logs).copied().collect::<BTreeSet<_>>().into_iter().collect()
     }
 
@@ -108,8 +107,9 @@ fn sizes(nodes: usize, cores: usize) -> impl Iterator<Item = usize> {
 
 #[cfg(test)]
 mod tests {
+    use quorumbench_config::spec::Spec;
+
     use super::*;
-    use crate::spec::Spec;
 
     #[test]
     fn nodes_are_divided_evenly_and_the_first_cores_get_fewer() {

@@ -6,6 +6,9 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 use std::{fs, io};
 
+use quorumbench_config::spec::{self, Point};
+use quorumbench_machines::host::{self, scratch};
+use quorumbench_machines::process::foreign::Sweeper;
 use quorumbench_node::measure::Window;
 use quorumbench_node::replica::wal::{Identity, Options, Recovered, Wal, WalDurability};
 use quorumbench_protocols::{Nanos, NodeId};
@@ -16,13 +19,10 @@ use super::footprint::LogRoom;
 use super::replica::Replica;
 use crate::cluster::reports::control::{Control, LOOK_NS};
 use crate::cluster::reports::stalls::PendingRecords;
-use crate::host::{self, scratch};
-use crate::process::foreign::Sweeper;
-use crate::spec::{self, Point};
 
 /// A replica's log. Records appended in a turn are on their way to the disk before the thread waits again, unless they
 /// linger to fill a batch.
-pub(crate) struct Log {
+pub struct Log {
     wal: Wal,
     /// Buffer, reused each turn.
     writes: Vec<FileWrite>,
@@ -99,7 +99,7 @@ const MAX_PREPARED_SEGMENTS: u64 = 6;
 const MAX_PREPARING_NS: u64 = 5_000_000_000;
 
 /// Returns the folder of a run's logs.
-pub(crate) fn folder(point: &Point, run: u64) -> PathBuf {
+pub fn folder(point: &Point, run: u64) -> PathBuf {
     let path = point.storage.path.as_deref().unwrap_or(Path::new("."));
     host::at_home(path).join(format!("run-{run:016x}"))
 }
@@ -146,28 +146,28 @@ impl Log {
     }
 
     /// Counts the bytes written without the transport: zeros that prepare segments, and snapshots.
-    pub(crate) fn counters(&self) -> Counters {
+    pub fn counters(&self) -> Counters {
         Counters { file_bytes: self.wal.stats().prepared_bytes, ..Counters::default() }
     }
 
     /// Returns when the log next needs a turn, if nothing else happens.
-    pub(crate) fn deadline(&self) -> Nanos {
+    pub fn deadline(&self) -> Nanos {
         self.held.front().map_or(Nanos::NEVER, |&(due, _)| due).min(self.wal.deadline())
     }
 
     /// Returns `None` if all records are durable, or a fault slows the disk down.
-    pub(crate) fn pending(&self) -> Option<PendingRecords> {
+    pub fn pending(&self) -> Option<PendingRecords> {
         let is_pending = self.wal.has_pending() && self.extra_ns == 0;
         is_pending.then(|| PendingRecords { durable: self.wal.durable(), has_snapshot: self.wal.is_writing_snapshot() })
     }
 
     /// Makes every write take `extra` longer from now on; zero ends the fault.
-    pub(crate) fn slow_down(&mut self, extra: Duration) {
+    pub fn slow_down(&mut self, extra: Duration) {
         self.extra_ns = extra.as_nanos() as u64;
     }
 
     /// Tells the replica what has become durable.
-    pub(crate) fn take(
+    pub fn take(
         &mut self,
         now: Nanos,
         window: Option<Window>,
@@ -190,12 +190,7 @@ impl Log {
     }
 
     /// Appends the replica's records of the last turn, and starts the writes that are due.
-    pub(crate) fn give(
-        &mut self,
-        now: Nanos,
-        transport: &mut dyn Transport,
-        replica: &mut dyn Replica,
-    ) -> io::Result<()> {
+    pub fn give(&mut self, now: Nanos, transport: &mut dyn Transport, replica: &mut dyn Replica) -> io::Result<()> {
         self.wal.append(now, replica.records())?;
         if let Some(before) = replica.take_release() {
             self.wal.release(before);
@@ -212,7 +207,7 @@ impl Log {
 
     /// Waits for the unfinished writes of a replica that has ended while its transport lives on. Otherwise its successor
     /// would take their completions for its own.
-    pub(crate) fn leave(&mut self, clock: Clock, transport: &mut dyn Transport) -> io::Result<()> {
+    pub fn leave(&mut self, clock: Clock, transport: &mut dyn Transport) -> io::Result<()> {
         let mut unheard = Vec::new();
         while self.under_way > 0 {
             transport.recv(clock.now() + LOOK_NS, &mut unheard)?;

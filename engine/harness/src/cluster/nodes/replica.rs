@@ -1,6 +1,8 @@
 //! A replica of any protocol, as its thread drives it.
 
 use bytes::BytesMut;
+use quorumbench_config::installed::Installed;
+use quorumbench_config::spec::Point;
 use quorumbench_node::load::batch::{BatchHead, Commands};
 use quorumbench_node::measure::{Staleness, Window, histogram};
 use quorumbench_node::replica::machine::Machine;
@@ -15,11 +17,10 @@ use quorumbench_protocols::{Config, Frame, LogSize, Lsn, Nanos, NodeId, Payload,
 use super::footprint::Footprint;
 use crate::check::witness::ReplicaTrace;
 use crate::cluster::reports::orders::{AppliedSlots, ReplicaStatus};
-use crate::installed::Installed;
-use crate::spec::Point;
 
 /// Returns a family's part in a replica of a store, from the replica's settings and seed.
-pub type NewCoordination = fn(&Point, &Config, u64) -> Option<Box<dyn quorumbench_node::replica::store::Coordination>>;
+pub(crate) type NewCoordination =
+    fn(&Point, &Config, u64) -> Option<Box<dyn quorumbench_node::replica::store::Coordination>>;
 pub(crate) static COORDINATIONS: Installed<NewCoordination> = Installed::empty();
 
 /// A [`Node`] of any protocol, or one for each consensus group. The driver calls it once a turn, so that dynamic dispatch

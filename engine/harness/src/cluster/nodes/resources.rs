@@ -1,13 +1,13 @@
 //! The links, NICs, disks and CPUs of known speed on a batch's way, for which clients space their batches.
 
+use quorumbench_config::sorting::SharedSort;
+use quorumbench_config::spec::derived::relays::RouteLink;
+use quorumbench_config::spec::{Batch, Point, ProtocolName, ReadsMode};
 use quorumbench_node::client::Resource;
 use quorumbench_node::virtual_time::nics::{OVERHEAD_BYTES, PACKET_BYTES};
 use quorumbench_protocols::{Head, NodeId};
 
 use crate::cluster::reports::work::Prices;
-use crate::sorting::SharedSort;
-use crate::spec::derived::relays::RouteLink;
-use crate::spec::{Batch, Point, ProtocolName, ReadsMode};
 
 /// Returns the resources that the batches of the client with this node id need until they are committed.
 pub(crate) fn resources_of(point: &Point, client: usize) -> Vec<Resource> {

@@ -1,5 +1,7 @@
 //! Settings from which a node is made, in any thread or process.
 
+use quorumbench_config::spec::{Arrival, Point};
+use quorumbench_machines::host::NodeCpus;
 use quorumbench_node::client::{Client, Pace};
 use quorumbench_node::load::{Arrivals, Schedule};
 use quorumbench_protocols::{Nanos, NodeId, Prng};
@@ -8,23 +10,21 @@ use serde::{Deserialize, Serialize};
 use super::client::client;
 use super::footprint::{Footprint, LogRoom};
 use super::layout::CpuLayout;
-use crate::host::NodeCpus;
-use crate::spec::{Arrival, Point};
 
 /// Optional records that nodes keep.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[expect(clippy::struct_excessive_bools, reason = "independent options")]
-pub(crate) struct RecordOptions {
+pub struct RecordOptions {
     /// Requests, answers and applied commands.
-    pub(crate) trace: bool,
+    pub trace: bool,
     /// Completion times of commands, and the status of replicas.
-    pub(crate) timeline: bool,
+    pub timeline: bool,
     /// The fate of each client's commands.
-    pub(crate) fates: bool,
+    pub fates: bool,
     /// Live counters of the clients.
-    pub(crate) live: bool,
+    pub live: bool,
     /// The records of replicas without a disk, because a fault restarts one.
-    pub(crate) restarts: bool,
+    pub restarts: bool,
 }
 
 /// Settings of one node, made before the node itself.
@@ -32,19 +32,19 @@ pub(crate) struct RecordOptions {
 pub struct NodeSetup {
     id: u32,
     /// Seed of the replica, or of the client's commands.
-    pub(crate) seed: u64,
+    pub seed: u64,
     /// Seed of the client's arrivals.
     pace_seed: u64,
-    pub(crate) cpus: NodeCpus,
-    pub(crate) record: RecordOptions,
+    pub cpus: NodeCpus,
+    pub record: RecordOptions,
     /// The memory that a replica takes before its first start.
-    pub(crate) footprint: Option<Footprint>,
+    pub footprint: Option<Footprint>,
     pub(crate) log_room: LogRoom,
 }
 
 impl NodeSetup {
     /// Returns the settings of all nodes of `point`, replicas first.
-    pub(crate) fn all(point: &Point, seed: u64, record: RecordOptions, layout: &CpuLayout) -> Vec<Self> {
+    pub fn all(point: &Point, seed: u64, record: RecordOptions, layout: &CpuLayout) -> Vec<Self> {
         let mut prng = Prng::new(seed);
         let setup = |index: usize| {
             let cpus = NodeCpus { own: layout.nodes.get(index).copied(), log: layout.logs.get(index).copied() };
@@ -55,7 +55,7 @@ impl NodeSetup {
         (0..point.nodes()).map(setup).collect()
     }
 
-    pub(crate) fn id(&self) -> NodeId {
+    pub fn id(&self) -> NodeId {
         NodeId(self.id)
     }
 
@@ -69,22 +69,22 @@ impl NodeSetup {
     }
 
     /// Returns a name for messages, such as `replica 2` or `client 0`.
-    pub(crate) fn name(&self, point: &Point) -> String {
+    pub fn name(&self, point: &Point) -> String {
         self.client_index(point).map_or_else(|| point.replica_name(self.id as usize), |index| format!("client {index}"))
     }
 
-    pub(crate) fn client(&self, point: &Point) -> Client {
+    pub fn client(&self, point: &Point) -> Client {
         client(point, self.id(), self.seed, self.record)
     }
 
-    pub(crate) fn pace(&self, point: &Point) -> impl FnOnce(Nanos) -> Pace + use<> {
+    pub fn pace(&self, point: &Point) -> impl FnOnce(Nanos) -> Pace + use<> {
         pace(point, self.client_index(point).expect("only clients have a pace"), self.pace_seed)
     }
 }
 
 /// Returns client `index`'s share of the load. Rates are divided evenly, and constant arrivals of the clients take turns.
 /// Outstanding commands are divided evenly too, the remainder going to the first clients.
-pub(crate) fn pace(point: &Point, index: usize, seed: u64) -> impl FnOnce(Nanos) -> Pace + use<> {
+pub fn pace(point: &Point, index: usize, seed: u64) -> impl FnOnce(Nanos) -> Pace + use<> {
     let (arrival, clients) = (point.load.arrival, point.load.clients);
     move |begin| {
         let open = |schedule, rate: f64| {

@@ -10,6 +10,10 @@ use std::io;
 use std::sync::Arc;
 use std::thread::JoinHandle;
 
+use quorumbench_config::sorting::SharedSort;
+use quorumbench_config::spec::Point;
+use quorumbench_machines::host;
+use quorumbench_machines::process::error::DriveError;
 use quorumbench_node::replica::node::NodeStats;
 use quorumbench_protocols::{Nanos, NodeId};
 use quorumbench_transports::cork::Cork;
@@ -26,10 +30,6 @@ use crate::cluster::reports::control::Control;
 use crate::cluster::reports::meter::Meter;
 use crate::cluster::reports::node_report::{NodeReport, Usage};
 use crate::cluster::reports::orders::Shared;
-use crate::host;
-use crate::process::error::DriveError;
-use crate::sorting::SharedSort;
-use crate::spec::Point;
 
 /// The thread of one core, which returns the reports of its nodes.
 pub(crate) type CoreThread = JoinHandle<Result<Reports, DriveError>>;
@@ -206,12 +206,12 @@ mod tests {
     use std::rc::Rc;
     use std::time::Duration;
 
+    use quorumbench_node::measure::Window;
     use quorumbench_protocols::Frame;
     use quorumbench_transports::{Clock, Counters, Options, mem};
 
     use super::*;
     use crate::cluster::reports::control::Begun;
-    use quorumbench_node::measure::Window;
 
     /// Reports whatever its meter would have read: the CPU time of the whole thread.
     #[derive(Default)]

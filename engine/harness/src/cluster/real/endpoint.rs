@@ -6,6 +6,10 @@ use std::io;
 use std::net::{SocketAddr, TcpListener};
 
 use hdrhistogram::Histogram;
+use quorumbench_config::spec::keys::{PACKET_THRESHOLD, TLS};
+use quorumbench_config::spec::{Batch, Emulation, MachineName, Mover, Point, TransportName};
+use quorumbench_machines::packets::Network;
+use quorumbench_machines::process::ports::{ReservedPort, bind, reserve};
 use quorumbench_node::load::{CommandStream, bundle};
 use quorumbench_node::measure::histogram;
 use quorumbench_node::replica::machine::bank::commands::{MAX_COMMAND_BYTES, max_answer_bytes};
@@ -22,15 +26,11 @@ use serde::{Deserialize, Serialize};
 
 use crate::cluster::nodes::setup::NodeSetup;
 use crate::cluster::reports::orders::Shaped;
-use crate::packets::Network;
-use crate::process::ports::{ReservedPort, bind, reserve};
-use crate::spec::keys::{PACKET_THRESHOLD, TLS};
-use crate::spec::{Batch, Emulation, MachineName, Mover, Point, TransportName};
 
 /// Everything a node needs to join a transport. It is made before the node's thread starts, so that every address is known
 /// and every port is bound before the first node dials.
 #[derive(Debug)]
-pub(crate) enum Endpoint {
+pub enum Endpoint {
     /// Mailboxes to all nodes.
     Mem(Box<Mem>),
     /// A mesh of sockets.
@@ -39,7 +39,7 @@ pub(crate) enum Endpoint {
 
 /// A transport over sockets.
 #[derive(Clone, Copy, Debug)]
-pub(crate) enum Stack {
+pub enum Stack {
     Tcp(TransportName),
     Tls(TransportName),
     Quic,
@@ -57,7 +57,7 @@ impl Stack {
 
 impl Endpoint {
     /// Connects the transport. Call it on the thread that will use it.
-    pub(crate) fn join(self) -> io::Result<Box<dyn Transport>> {
+    pub fn join(self) -> io::Result<Box<dyn Transport>> {
         let (stack, mesh, has_control_connections) = match self {
             Self::Mem(mem) => return Ok(mem),
             Self::Socket { stack, mesh, has_control_connections } => (stack, *mesh, has_control_connections),
@@ -78,11 +78,11 @@ impl Endpoint {
 
 /// Settings of a socket endpoint, kept to make it again when the replica restarts.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub(crate) struct EndpointConfig {
-    pub(crate) run: u64,
+pub struct EndpointConfig {
+    pub run: u64,
     id: NodeId,
     /// Addresses under which the replicas are reached.
-    pub(crate) replicas: Vec<SocketAddr>,
+    pub replicas: Vec<SocketAddr>,
     /// Credentials for the other nodes; `None` if the transport needs none.
     credentials: Option<Credentials>,
 }
@@ -90,7 +90,7 @@ pub(crate) struct EndpointConfig {
 impl EndpointConfig {
     /// Returns the settings of all nodes. No other node can join, since the authority that signs their credentials is
     /// dropped here.
-    pub(crate) fn all(point: &Point, run: u64, replicas: &[SocketAddr]) -> io::Result<Vec<Self>> {
+    pub fn all(point: &Point, run: u64, replicas: &[SocketAddr]) -> io::Result<Vec<Self>> {
         let authority = if matches!(Stack::of(point), Stack::Tcp(_)) { None } else { Some(Authority::new(run)?) };
         let config = |id| {
             let credentials = authority.as_ref().map(|authority| authority.admit(id)).transpose()?;
@@ -100,7 +100,7 @@ impl EndpointConfig {
     }
 
     /// Makes the endpoint. A replica passes its `listener`, a client `None`.
-    pub(crate) fn endpoint(&self, point: &Point, clock: Clock, listener: Option<TcpListener>) -> Endpoint {
+    pub fn endpoint(&self, point: &Point, clock: Clock, listener: Option<TcpListener>) -> Endpoint {
         let Self { run, id, replicas, credentials } = self.clone();
         let role = if listener.is_some() { Role::Replica } else { Role::Client };
         let earlier = (0..id.0).map(NodeId).zip(replicas);
@@ -112,17 +112,17 @@ impl EndpointConfig {
 }
 
 /// An endpoint, with its settings if it uses sockets.
-pub(crate) type NodeEndpoint = (Endpoint, Option<EndpointConfig>);
+pub type NodeEndpoint = (Endpoint, Option<EndpointConfig>);
 
 /// Reserves the ports of all replicas.
-pub(crate) fn hold(point: &Point, network: &Network) -> io::Result<Vec<ReservedPort>> {
+pub fn hold(point: &Point, network: &Network) -> io::Result<Vec<ReservedPort>> {
     let hold = |wanted: SocketAddr| reserve(wanted, point.cluster.transport == TransportName::Quic);
     let ids = (0..point.replica_nodes()).map(|id| NodeId(id as u32));
     ids.map(|id| network.at(id, || hold(network.address(point, id)))?).collect()
 }
 
 /// Returns the reserved ports and the endpoints of all nodes, replicas first. Every port is bound before any node dials.
-pub(crate) fn endpoints(
+pub fn endpoints(
     point: &Point,
     run: u64,
     clock: Clock,
@@ -142,7 +142,7 @@ pub(crate) fn endpoints(
 
 /// Returns a random id for a run. It does not come from the seed: two runs of one config must not connect to each other's
 /// nodes.
-pub(crate) fn fresh_run() -> u64 {
+pub fn fresh_run() -> u64 {
     RandomState::new().build_hasher().finish()
 }
 
@@ -281,7 +281,7 @@ fn frames_on_the_way(point: &Point) -> usize {
 
 impl Shaped {
     /// Returns the links of `setup`'s node; `None` unless nodes shape their links.
-    pub(crate) fn of(point: &Point, setup: NodeSetup, clock: Clock) -> Option<Self> {
+    pub fn of(point: &Point, setup: NodeSetup, clock: Clock) -> Option<Self> {
         let link = |to: usize| point.link_state(setup.id().0 as usize, to, setup.seed);
         (point.network.emulation == Emulation::Shape).then(|| Self {
             links: (0..point.nodes()).map(link).collect(),
@@ -293,7 +293,7 @@ impl Shaped {
 
 /// Statistics of shaped links.
 #[derive(Debug)]
-pub(crate) struct Shaping {
+pub struct Shaping {
     /// Time between when each frame was due and when it was released.
     pub(crate) lateness: Histogram<u64>,
     /// Counters to add to the transport's.
@@ -307,7 +307,7 @@ impl Default for Shaping {
 }
 
 /// Runs `body` on `transport`, through the shaped links if there are any.
-pub(crate) fn over<R>(
+pub fn over<R>(
     shaped: Option<&Shaped>,
     transport: &mut dyn Transport,
     body: impl FnOnce(&mut dyn Transport) -> io::Result<R>,
@@ -321,8 +321,9 @@ pub(crate) fn over<R>(
 
 #[cfg(test)]
 mod tests {
+    use quorumbench_config::spec::Spec;
+
     use super::*;
-    use crate::spec::Spec;
 
     #[test]
     fn memory_to_receive_into_grows_as_the_nodes_and_not_as_their_square() {

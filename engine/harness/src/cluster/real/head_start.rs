@@ -4,10 +4,9 @@
 //! the load of a short repetition. Each replica's clock is therefore a heartbeat behind at first, and catches up shortly after all
 //! its connections have opened. Protocols must bear such a jump anyway: it looks like a pause of their thread.
 
+use quorumbench_config::spec::Point;
 use quorumbench_protocols::{Nanos, NodeId, PeerSet};
 use quorumbench_transports::{Clock, ConnectionChange};
-
-use crate::spec::Point;
 
 /// The time by which a replica's clock is behind while the cluster starts.
 #[derive(Clone, Copy, Debug)]
@@ -19,7 +18,7 @@ pub(crate) struct HeadStart {
 }
 
 /// Starts the clock of a point, early enough that a replica's can be behind.
-pub(crate) fn clock(point: &Point) -> Clock {
+pub fn clock(point: &Point) -> Clock {
     Clock::since(Clock::start().epoch_ns().saturating_sub(behind_ns(point)))
 }
 
@@ -73,8 +72,9 @@ const SETTLING_NS: u64 = 2_000_000;
 
 #[cfg(test)]
 mod tests {
+    use quorumbench_config::spec::Spec;
+
     use super::*;
-    use crate::spec::Spec;
 
     const NOW: Nanos = Nanos(60_000_000);
 

@@ -6,6 +6,10 @@ use std::sync::Arc;
 use std::thread::JoinHandle;
 
 use parking_lot::Mutex;
+use quorumbench_config::spec::{Placement, Point};
+use quorumbench_config::threading::spawn_named;
+use quorumbench_machines::host::{self, NodeCpus};
+use quorumbench_machines::process::error::DriveError;
 use quorumbench_protocols::NodeId;
 use quorumbench_transports::{Counters, Transport, helpers};
 use rustix::thread::set_current_timer_slack;
@@ -18,13 +22,9 @@ use crate::cluster::nodes::setup::NodeSetup;
 use crate::cluster::reports::control::Control;
 use crate::cluster::reports::node_report::NodeReport;
 use crate::cluster::reports::orders::{Orders, Shaped, Shared, StatsSlot};
-use crate::host::{self, NodeCpus};
-use crate::process::error::DriveError;
-use crate::spec::{Placement, Point};
-use crate::threading::spawn_named;
 
 impl Shared {
-    pub(crate) fn new(point: &Point, setup: NodeSetup, control: Control) -> Arc<Self> {
+    pub fn new(point: &Point, setup: NodeSetup, control: Control) -> Arc<Self> {
         let may_be_killed = setup.record.timeline && point.cluster.placement != Placement::Threads;
         Arc::new(Self {
             orders: Orders::default(),
@@ -103,7 +103,7 @@ fn replica_loop(
 }
 
 /// Returns the work of a client's thread, which lasts until the point ends.
-pub(crate) fn client_body<J: FnOnce() -> io::Result<Box<dyn Transport>>>(
+pub fn client_body<J: FnOnce() -> io::Result<Box<dyn Transport>>>(
     point: &Point,
     setup: NodeSetup,
     join: J,
@@ -128,7 +128,7 @@ pub(crate) fn client_body<J: FnOnce() -> io::Result<Box<dyn Transport>>>(
 }
 
 /// Starts a named thread on its CPU, with precise timers.
-pub(crate) fn spawn<T: Send + 'static>(
+pub fn spawn<T: Send + 'static>(
     name: String,
     cpus: NodeCpus,
     body: impl FnOnce() -> T + Send + 'static,
@@ -147,7 +147,7 @@ pub(crate) fn spawn<T: Send + 'static>(
 }
 
 /// Waits for the thread of one node and returns its result.
-pub(crate) fn join<T>(handle: JoinHandle<io::Result<T>>) -> Result<T, DriveError> {
+pub fn join<T>(handle: JoinHandle<io::Result<T>>) -> Result<T, DriveError> {
     let node = name(&handle);
     join_unless_panicked(handle)?.map_err(DriveError::at(&node))
 }

@@ -1,9 +1,9 @@
 //! Runs the nodes of a point in real time, as threads or processes on a real transport.
 
 pub(crate) mod core_thread;
-pub(crate) mod endpoint;
-pub(crate) mod head_start;
-pub(crate) mod loops;
+pub mod endpoint;
+pub mod head_start;
+pub mod loops;
 pub(crate) mod pages;
 pub(crate) mod processes;
 pub(crate) mod sharing;

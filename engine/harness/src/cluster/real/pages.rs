@@ -1,8 +1,7 @@
 //! The size of the memory pages that a cluster's nodes get.
 
+use quorumbench_config::spec::{MachineName, Point};
 use rustix::thread::{disable_transparent_huge_pages, transparent_huge_pages_are_disabled};
-
-use crate::spec::{MachineName, Point};
 
 /// Keeps this process and its new children from getting huge pages, until it is dropped.
 ///

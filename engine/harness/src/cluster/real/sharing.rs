@@ -1,8 +1,9 @@
 //! CPU time that a point did not get, because other programs took it or a CPU quota throttled the nodes.
 
+use quorumbench_machines::host::{self, CoreTimes, CoreUse, Interference, Root};
+
 use crate::cluster::nodes::layout::CpuLayout;
 use crate::cluster::reports::utilisation::NodeUses;
-use crate::host::{self, CoreTimes, CoreUse, Interference, Root};
 
 /// The machine's counters at one moment.
 pub(crate) struct MachineTimes {

@@ -4,6 +4,11 @@ use std::io;
 use std::sync::Arc;
 use std::thread::JoinHandle;
 
+use quorumbench_config::sorting::SharedSort;
+use quorumbench_config::spec::{Durability, FaultKind, Point};
+use quorumbench_machines::packets::{LinkLoss, Network};
+use quorumbench_machines::process::error::DriveError;
+use quorumbench_machines::process::ports::{ReservedPort, bind_again};
 use quorumbench_node::replica::node::StorageMode;
 
 use super::core_thread::{self, CoreThread, NodeParts};
@@ -23,11 +28,6 @@ use crate::cluster::reports::event::EventKind;
 use crate::cluster::reports::meter::Meter;
 use crate::cluster::reports::node_report::NodeReport;
 use crate::cluster::reports::orders::{Order, ReplicaStatus, Shared};
-use crate::packets::{LinkLoss, Network};
-use crate::process::error::DriveError;
-use crate::process::ports::{ReservedPort, bind_again};
-use crate::sorting::SharedSort;
-use crate::spec::{Durability, FaultKind, Point};
 
 /// A cluster with its clients, with a thread for each node or for each core.
 pub(crate) struct Threads {

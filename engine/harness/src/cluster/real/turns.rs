@@ -3,6 +3,8 @@
 use std::io;
 use std::sync::Arc;
 
+use quorumbench_config::spec::{MachineName, Point};
+use quorumbench_machines::host::thread_cpu_ns;
 use quorumbench_node::client::{Client, Pace};
 use quorumbench_node::measure::Window;
 use quorumbench_node::replica::node::{NodeStats, TurnWork};
@@ -24,8 +26,6 @@ use crate::cluster::reports::orders::{Order, Shared};
 use crate::cluster::reports::peer_traffic::PeerTraffic;
 use crate::cluster::reports::stalls::{StallCause, StallWatch, Turn};
 use crate::cluster::reports::work;
-use crate::host::thread_cpu_ns;
-use crate::spec::{MachineName, Point};
 
 /// A node between two turns. Its thread fills the inbox, and takes a turn then or at the deadline.
 pub(crate) trait RunningNode {

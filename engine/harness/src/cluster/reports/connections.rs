@@ -1,5 +1,7 @@
 //! Asks a node's connections for their state during the window. Only those that cross a network are asked.
 
+use quorumbench_config::sorting::SharedSort;
+use quorumbench_config::spec::{Emulation, Placement, Point, TransportName};
 use quorumbench_node::measure::Window;
 use quorumbench_protocols::Nanos;
 use quorumbench_transports::{ConnectionStats, Transport};
@@ -7,32 +9,30 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::node_report::NodeReport;
-use crate::sorting::SharedSort;
-use crate::spec::{Emulation, Placement, Point, TransportName};
 
 /// The statistics of one direction of a connection, over the measured window.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 pub struct Connection {
     /// The id of the sending node; replicas come before clients.
-    pub(crate) from: usize,
-    pub(crate) to: usize,
+    pub from: usize,
+    pub to: usize,
     /// Bytes a second that the connection carried.
-    pub(crate) bytes_per_s: f64,
+    pub bytes_per_s: f64,
     /// The mean round-trip time, with the queues on the path.
-    pub(crate) round_trip_ns: f64,
+    pub round_trip_ns: f64,
     /// The shortest round-trip time since the connection opened.
     pub(crate) min_round_trip_ns: f64,
     /// The mean congestion window, in bytes.
     pub(crate) congestion_window: f64,
     /// Packets sent.
-    pub(crate) packets: u64,
+    pub packets: u64,
     /// Packets that TCP sent again, or that QUIC declared lost.
     pub(crate) retransmits: u64,
     /// A lower bound on the share of QUIC's lost packets that had only been reordered, since the connection opened; null for
     /// TCP, and with few losses.
-    pub(crate) reordered: Option<f64>,
+    pub reordered: Option<f64>,
     /// Retransmission timeouts of TCP, or persistent congestion of QUIC; null for TCP before Linux 6.7.
-    pub(crate) timeouts: Option<u64>,
+    pub timeouts: Option<u64>,
     /// The share of the readings at which data waited: at the sender for a window, or between hosts in a queue on the path.
     pub(crate) backlogged: f64,
     /// The share of the time for which the receiver's window limited TCP.
@@ -73,7 +73,7 @@ impl Connections {
 
 impl Connection {
     /// Returns the connections of all nodes, the busiest first.
-    pub(crate) fn all(point: &Point, nodes: &[NodeReport], clock_error_ns: u64) -> Vec<Self> {
+    pub fn all(point: &Point, nodes: &[NodeReport], clock_error_ns: u64) -> Vec<Self> {
         let mut all = Vec::new();
         for (from, node) in nodes.iter().enumerate() {
             for readings in node.connections.iter().filter(|readings| readings.last_at > readings.first_at) {
@@ -145,7 +145,7 @@ impl ConnectionMeter {
 
 /// The readings of one connection.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub(crate) struct Readings {
+pub struct Readings {
     first: ConnectionStats,
     first_at: Nanos,
     last: ConnectionStats,

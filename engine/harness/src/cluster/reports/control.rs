@@ -1,10 +1,10 @@
 //! State that the nodes of a point share with its conductor: phases, events, and how many clients are ready or finished.
 
-use super::event::{Event, EventKind};
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, OnceLock};
 
 use parking_lot::Mutex;
+use quorumbench_config::sorting::SharedSort;
 use quorumbench_node::client::Client;
 use quorumbench_node::measure::live::{Live, Slot};
 use quorumbench_node::measure::{Answers, Past, Wait, Window};
@@ -12,8 +12,8 @@ use quorumbench_protocols::{Nanos, NodeId};
 use quorumbench_transports::Clock;
 use serde::{Deserialize, Serialize};
 
+use super::event::{Event, EventKind};
 use crate::check::witness::ReplicaTrace;
-use crate::sorting::SharedSort;
 
 /// Phase of a point.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -38,11 +38,11 @@ pub struct Control {
     /// Channel to the conductor, if that is in another process.
     conductor: Option<Arc<dyn Conductor>>,
     /// Live counters of the clients, if they are displayed.
-    pub(crate) live: Option<Arc<Live>>,
+    pub live: Option<Arc<Live>>,
 }
 
 /// The conductor, as seen by a node in another process. If it is gone, that process is about to end too.
-pub(crate) trait Conductor: std::fmt::Debug + Send + Sync {
+pub trait Conductor: std::fmt::Debug + Send + Sync {
     fn notice(&self, notice: Notice);
 
     /// Takes finished intervals of a client.
@@ -54,7 +54,7 @@ pub(crate) trait Conductor: std::fmt::Debug + Send + Sync {
 
 /// A message from a node to the conductor during the run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) enum Notice {
+pub enum Notice {
     /// A client has had its first answer.
     Ready,
     /// A replica or a system has so many more of its first keys.
@@ -72,7 +72,7 @@ pub(crate) enum Notice {
 pub struct Begun {
     /// Start of the schedules of open loops, however late a client's thread learns of it.
     pub(crate) load_from: Nanos,
-    pub(crate) window: Window,
+    pub window: Window,
     pub(crate) give_up_at: Nanos,
 }
 
@@ -114,17 +114,17 @@ impl Phase {
 }
 
 impl Control {
-    pub(crate) fn new(clock: Clock) -> Self {
+    pub fn new(clock: Clock) -> Self {
         Self { clock, shared: Arc::default(), conductor: None, live: None }
     }
 
     /// Creates the control of a node whose conductor is in another process.
-    pub(crate) fn remote(clock: Clock, conductor: impl Conductor + 'static) -> Self {
+    pub fn remote(clock: Clock, conductor: impl Conductor + 'static) -> Self {
         Self { conductor: Some(Arc::new(conductor)), ..Self::new(clock) }
     }
 
     /// Returns a new client's slot among the live counters.
-    pub(crate) fn slot(&self) -> Option<Arc<Slot>> {
+    pub fn slot(&self) -> Option<Arc<Slot>> {
         self.live.as_ref().map(|live| live.slot())
     }
 
@@ -133,15 +133,15 @@ impl Control {
         self.conductor.iter().for_each(|conductor| conductor.traces(traces));
     }
 
-    pub(crate) fn clock(&self) -> Clock {
+    pub fn clock(&self) -> Clock {
         self.clock
     }
 
-    pub(crate) fn stop(&self) {
+    pub fn stop(&self) {
         self.shared.stop.store(true, Ordering::Relaxed);
     }
 
-    pub(crate) fn stopped(&self) -> bool {
+    pub fn stopped(&self) -> bool {
         self.shared.stop.load(Ordering::Relaxed)
     }
 
@@ -155,27 +155,27 @@ impl Control {
     }
 
     /// Sets the schedule. A second one closes the window early.
-    pub(crate) fn begin(&self, begun: Begun) {
+    pub fn begin(&self, begun: Begun) {
         let set = self.shared.begun.set(begun).or_else(|begun| self.shared.shortened.set(begun));
         set.expect("the measured window closes only once");
     }
 
-    pub(crate) fn begun(&self) -> Option<Begun> {
+    pub fn begun(&self) -> Option<Begun> {
         self.shared.shortened.get().or_else(|| self.shared.begun.get()).copied()
     }
 
-    pub(crate) fn window(&self) -> Option<Window> {
+    pub fn window(&self) -> Option<Window> {
         self.begun().map(|begun| begun.window)
     }
 
     /// Counts keys that were written before the load. Returns whether the point goes on.
-    pub(crate) fn preloaded(&self, keys: u64) -> bool {
+    pub fn preloaded(&self, keys: u64) -> bool {
         self.tell(Notice::Preloaded(keys));
         !self.stopped()
     }
 
     /// Returns the number of those keys, over all replicas.
-    pub(crate) fn preloaded_keys(&self) -> u64 {
+    pub fn preloaded_keys(&self) -> u64 {
         self.shared.preloaded_keys.load(Ordering::Relaxed)
     }
 
@@ -208,11 +208,11 @@ impl Control {
     }
 
     /// Returns a lower bound on the answers in the current count.
-    pub(crate) fn answered(&self) -> u64 {
+    pub fn answered(&self) -> u64 {
         self.shared.answers.lock().commands
     }
 
-    pub(crate) fn note(&self, kind: EventKind, node: NodeId) {
+    pub fn note(&self, kind: EventKind, node: NodeId) {
         self.tell(Notice::Event { at: self.clock.now(), kind, node });
     }
 
@@ -224,7 +224,7 @@ impl Control {
     }
 
     /// Handles a notice from a node of this or another process.
-    pub(crate) fn hear(&self, notice: Notice) {
+    pub fn hear(&self, notice: Notice) {
         match notice {
             Notice::Ready => drop(self.shared.clients_ready.fetch_add(1, Ordering::Relaxed)),
             Notice::Preloaded(keys) => {
@@ -264,24 +264,24 @@ impl Control {
         }
     }
 
-    pub(crate) fn longest_wait(&self) -> Option<Wait> {
+    pub fn longest_wait(&self) -> Option<Wait> {
         self.shared.past.lock().longest_wait.clone()
     }
 
     /// Takes the finished intervals of all clients, once these have ended.
-    pub(crate) fn past(&self) -> Past {
+    pub fn past(&self) -> Past {
         std::mem::take(&mut self.shared.past.lock())
     }
 
     /// Returns the replica that became leader last, even if it is down.
-    pub(crate) fn leader(&self) -> Option<usize> {
+    pub fn leader(&self) -> Option<usize> {
         let events = self.shared.events.lock();
         let leads = events.iter().filter(|(_, kind, _)| *kind == EventKind::Leader);
         leads.max_by_key(|(at, ..)| *at).map(|&(.., node)| node.0 as usize)
     }
 
     /// Returns the nodes' events and `more`, in order of time, relative to the start of the window.
-    pub(crate) fn events(&self, more: &[(Nanos, EventKind, NodeId)]) -> Vec<Event> {
+    pub fn events(&self, more: &[(Nanos, EventKind, NodeId)]) -> Vec<Event> {
         let from = self.window().map_or(0, |window| window.from.0.cast_signed());
         let mut events = [&self.shared.events.lock()[..], more].concat();
         // Events from other processes may arrive out of order.
@@ -291,6 +291,6 @@ impl Control {
 }
 
 /// Longest time between two checks of the phase by a node's thread.
-pub(crate) const LOOK_NS: u64 = 20_000_000;
+pub const LOOK_NS: u64 = 20_000_000;
 /// The longest sleep before the load and after the measured window, where waking up changes no result.
 pub(crate) const IDLE_LOOK_NS: u64 = 1_000_000;

@@ -2,8 +2,8 @@
 
 use std::ops::Range;
 
-use crate::fault_kinds::FaultEffect;
-use crate::spec::{FaultKind, Point};
+use quorumbench_config::fault_kinds::FaultEffect;
+use quorumbench_config::spec::{FaultKind, Point};
 use quorumbench_protocols::quorum::majority;
 use quorumbench_protocols::{NodeId, PeerSet};
 use schemars::JsonSchema;
@@ -22,7 +22,7 @@ pub struct Event {
 impl Event {
     /// Returns whether a replica began to lead, unless it only renewed its leadership: it led last among the `events`, which are in
     /// order of time, and no fault has hit it since. Multi-Paxos does that when a returning follower has a higher ballot.
-    pub(crate) fn is_new_leader(&self, events: &[Self]) -> bool {
+    pub fn is_new_leader(&self, events: &[Self]) -> bool {
         let mut earlier = events.iter().rev().filter(|other| other.at_ns < self.at_ns);
         let mut last = || earlier.find(|other| other.kind == EventKind::Leader || other.node == self.node);
         self.kind == EventKind::Leader && last().is_none_or(|last| last.kind != self.kind || last.node != self.node)
@@ -30,7 +30,7 @@ impl Event {
 }
 
 /// Returns whether a replica became leader `during` a part of the window. The `events` are in order of time.
-pub(crate) fn has_election(events: &[Event], during: &Range<u64>) -> bool {
+pub fn has_election(events: &[Event], during: &Range<u64>) -> bool {
     let [start, end] =
         [during.start, during.end].map(|at_ns| events.partition_point(|event| event.at_ns < at_ns.cast_signed()));
     events[start..end.max(start)].iter().any(|event| event.kind == EventKind::Leader)
@@ -98,7 +98,7 @@ pub enum EventKind {
 
 impl EventKind {
     /// Returns the event that marks the start of a fault (`on`), or its end. Its sets of replicas are empty.
-    pub(crate) fn of_fault(kind: FaultKind, on: bool) -> Self {
+    pub fn of_fault(kind: FaultKind, on: bool) -> Self {
         let [begins, ends] = match kind.info().effect {
             FaultEffect::Crash => [Self::Killed, Self::Restarted],
             FaultEffect::Pause => [Self::Paused, Self::Resumed],
@@ -151,7 +151,7 @@ pub struct VotersUp {
 
 impl VotersUp {
     /// Returns whether more than half of the voters were up.
-    pub fn is_majority(self) -> bool {
+    pub(crate) fn is_majority(self) -> bool {
         self.up >= majority(self.of)
     }
 }

@@ -3,6 +3,7 @@
 use std::fs;
 
 use hdrhistogram::Histogram;
+use quorumbench_machines::host::{process_cpu_ns, thread_cpu_ns};
 use quorumbench_node::measure::{Staleness, Window};
 use quorumbench_node::replica::node::NodeStats;
 use quorumbench_protocols::Nanos;
@@ -12,7 +13,6 @@ use super::control::{IDLE_LOOK_NS, LOOK_NS};
 use super::node_report::{NodeReport, Timings, Usage};
 use super::peer_traffic::PeerTraffic;
 use super::stalls::Stalls;
-use crate::host::{process_cpu_ns, thread_cpu_ns};
 
 /// Measures the resources that one thread uses in the window. It stays on that thread.
 #[derive(Debug, Default)]
@@ -25,19 +25,19 @@ pub(crate) struct Meter {
     latest: Option<CounterSnapshot>,
     looked_at: Nanos,
     /// True once the point has stopped, so that peers close their connections.
-    pub(crate) is_stopped: bool,
+    pub is_stopped: bool,
     /// The time of each reading that showed a further lost connection, and the counters of the reading before it.
     losses: Vec<(Nanos, Counters)>,
     /// Resources that earlier threads of the same node used.
     carried: CounterSnapshot,
     /// Peers that a replica sent to, added up over its turns.
-    pub(crate) sends: u64,
+    pub sends: u64,
     pub(crate) peer_traffic: PeerTraffic,
     /// Durations that the node measured itself.
-    pub(crate) timings: Timings,
-    pub(crate) stalls: Stalls,
+    pub timings: Timings,
+    pub stalls: Stalls,
     /// Size that the datagrams of the node's transport had reached at its end.
-    pub(crate) datagram_bytes: Option<u16>,
+    pub datagram_bytes: Option<u16>,
 }
 
 /// A node's counters at one moment.
@@ -312,7 +312,7 @@ mod tests {
         static DONE: AtomicU32 = AtomicU32::new(0);
         let busy = || {
             let mut core = CpuSet::new();
-            core.set(crate::host::core_ids()[0]);
+            core.set(quorumbench_machines::host::core_ids()[0]);
             sched_setaffinity(None, &core).expect("the core is ours");
             let mut meter = Meter::default();
             meter.turn(WINDOW.from, Some(WINDOW), Counters::default, Default::default);

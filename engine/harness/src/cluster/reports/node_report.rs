@@ -32,7 +32,7 @@ pub struct Usage {
 impl Usage {
     /// Adds up two threads' usage.
     #[must_use]
-    pub(crate) fn plus(self, other: Self) -> Self {
+    pub fn plus(self, other: Self) -> Self {
         Self {
             cpu_ns: self.cpu_ns + other.cpu_ns,
             busiest_cpu_ns: self.busiest_cpu_ns.max(other.busiest_cpu_ns),
@@ -47,74 +47,74 @@ impl Usage {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Memory {
     /// Largest resident set of any replica.
-    pub replica_rss_bytes: Option<u64>,
+    pub(crate) replica_rss_bytes: Option<u64>,
     /// Largest resident set of any client.
-    pub client_rss_bytes: Option<u64>,
+    pub(crate) client_rss_bytes: Option<u64>,
 }
 
 /// Results of a node, whether it ran on a thread, in a process or in virtual time.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
-pub(crate) struct NodeReport {
+pub struct NodeReport {
     /// Resources that the node used in the window.
-    pub(crate) usage: Usage,
+    pub usage: Usage,
     /// CPU time of the node's process in the window; other nodes may share the process.
-    pub(crate) process_cpu_ns: u64,
+    pub process_cpu_ns: u64,
     /// CPU time of the node's thread in the window, if other nodes share the thread.
-    pub(crate) shared_thread_cpu_ns: Option<u64>,
+    pub shared_thread_cpu_ns: Option<u64>,
     /// The time in the window that a virtual disk spent on bytes.
-    pub(crate) disk_ns: u64,
+    pub disk_ns: u64,
     /// The time in the window for which a virtual NIC sent, and received.
-    pub(crate) nic_ns: [u64; 2],
+    pub nic_ns: [u64; 2],
     /// Peers that a replica sent to, added up over its turns in the window.
-    pub(crate) sends: u64,
-    pub(crate) peer_traffic: PeerTraffic,
+    pub sends: u64,
+    pub peer_traffic: PeerTraffic,
     /// Samples of a client, and those of a replica for each consensus group.
-    pub(crate) samples: Samples<ClientTimes>,
-    pub(crate) leading: Vec<Leading>,
+    pub samples: Samples<ClientTimes>,
+    pub leading: Vec<Leading>,
     /// The protocol's own counters in the window, since the replica's last start.
-    pub(crate) counts: Counts,
+    pub counts: Counts,
     /// Statistics in the window.
-    pub(crate) stats: NodeStats,
+    pub stats: NodeStats,
     /// Statistics from start to end.
-    pub(crate) total: NodeStats,
+    pub total: NodeStats,
     /// Commands among them that were not durable on the node at the end.
-    pub(crate) unsynced_commands: u64,
+    pub unsynced_commands: u64,
     /// Consensus groups that the node led when the window opened, and when it closed; 0 while it was down.
-    pub(crate) groups_led: [u32; 2],
+    pub groups_led: [u32; 2],
     /// Peak memory, if the node had a process of its own.
-    pub(crate) peak_rss_bytes: Option<u64>,
+    pub peak_rss_bytes: Option<u64>,
     /// Size that datagrams had reached on all connections at the end, if the transport has any.
-    pub(crate) datagram_bytes: Option<u16>,
-    pub(crate) connections: Vec<Readings>,
-    pub(crate) timings: Option<Timings>,
-    pub(crate) stalls: Stalls,
+    pub datagram_bytes: Option<u16>,
+    pub connections: Vec<Readings>,
+    pub timings: Option<Timings>,
+    pub stalls: Stalls,
     /// Writes that a replica of a store has, by the replica that accepted them.
-    pub(crate) writes: Vec<u64>,
+    pub writes: Vec<u64>,
     /// Recording of a client that began, without its finished intervals.
-    pub(crate) recording: Option<Recording>,
-    pub(crate) operations: Option<Box<OperationRecording>>,
+    pub recording: Option<Recording>,
+    pub operations: Option<Box<OperationRecording>>,
     /// Traces of a replica, for each group and incarnation. Processes send traces in pieces instead.
     #[serde(skip)]
-    pub(crate) applied: Vec<ReplicaTrace>,
+    pub applied: Vec<ReplicaTrace>,
     /// Measurements of a replica that only its family reads. Processes send them in pieces too.
     #[serde(skip)]
-    pub(crate) notes: Vec<u8>,
+    pub notes: Vec<u8>,
     /// Traces of a client, for each group.
     #[serde(skip)]
-    pub(crate) asked: Vec<ClientTrace>,
+    pub asked: Vec<ClientTrace>,
 }
 
 /// Durations that a node measured, other than those of commands. Each histogram may be empty.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub(crate) struct Timings {
+pub struct Timings {
     /// Durations of log writes in the window.
     #[serde(with = "quorumbench_node::measure::v2")]
-    pub(crate) log_writes: Histogram<u64>,
+    pub log_writes: Histogram<u64>,
     /// Lateness of each frame that the node's emulated links released.
     #[serde(with = "quorumbench_node::measure::v2")]
-    pub(crate) lateness: Histogram<u64>,
+    pub lateness: Histogram<u64>,
     /// Staleness of a replica that merges.
-    pub(crate) staleness: Option<Box<Staleness>>,
+    pub staleness: Option<Box<Staleness>>,
 }
 
 impl NodeReport {
@@ -146,7 +146,7 @@ impl Timings {
         took_ns.iter().for_each(|&took_ns| self.log_writes.saturating_record(took_ns));
     }
 
-    pub(crate) fn merged(&mut self, staleness: Option<&Staleness>) {
+    pub fn merged(&mut self, staleness: Option<&Staleness>) {
         if let Some(staleness) = staleness {
             staleness.add_to(&mut self.staleness);
         }

@@ -4,6 +4,8 @@ use std::collections::VecDeque;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use parking_lot::Mutex;
+use quorumbench_config::fault_kinds::FaultEffect;
+use quorumbench_config::spec::{FaultKind, Point};
 use quorumbench_node::replica::reconfiguration::{Reconfiguration, WantedVoters};
 use quorumbench_node::replica::rollback::Rollback;
 use quorumbench_protocols::{LogSize, NodeId, PeerSet, Slot};
@@ -13,8 +15,6 @@ use serde::{Deserialize, Serialize};
 
 use super::control::Control;
 use super::node_report::NodeReport;
-use crate::fault_kinds::FaultEffect;
-use crate::spec::{FaultKind, Point};
 
 /// An order from the conductor to a replica's thread.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -39,7 +39,7 @@ pub enum Order {
 
 impl Order {
     /// Returns the order that begins (`on`) or ends a fault of a replica that lives on; `None` for other kinds.
-    pub(crate) fn of_fault(kind: FaultKind, on: bool) -> Option<Self> {
+    pub fn of_fault(kind: FaultKind, on: bool) -> Option<Self> {
         matches!(kind.info().effect, FaultEffect::Pause | FaultEffect::Isolation | FaultEffect::Slowdown)
             .then_some(Self::Fault { kind, on })
     }
@@ -47,7 +47,7 @@ impl Order {
 
 /// Queue of orders to one replica, which its thread checks each turn.
 #[derive(Debug, Default)]
-pub(crate) struct Orders {
+pub struct Orders {
     /// False if the queue is empty, so that a check each turn costs no lock.
     waiting: AtomicBool,
     queue: Mutex<VecDeque<Order>>,
@@ -55,14 +55,14 @@ pub(crate) struct Orders {
 
 impl Orders {
     /// Appends an order.
-    pub(crate) fn send(&self, order: Order) {
+    pub fn send(&self, order: Order) {
         let mut queue = self.queue.lock();
         queue.push_back(order);
         self.waiting.store(true, Ordering::Relaxed);
     }
 
     /// Takes the first order.
-    pub(crate) fn take(&self) -> Option<Order> {
+    pub fn take(&self) -> Option<Order> {
         if !self.waiting.load(Ordering::Relaxed) {
             return None;
         }
@@ -77,21 +77,21 @@ impl Orders {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ReplicaStatus {
     /// The last slot that is delivered and durable on this replica, which is also the number of such slots.
-    pub(crate) delivered: u64,
+    pub delivered: u64,
     /// Commands that are applied, and not durable here yet.
-    pub(crate) unsynced_commands: u64,
+    pub unsynced_commands: u64,
     /// Size of the log kept in memory.
-    pub(crate) kept: LogSize,
+    pub kept: LogSize,
     /// Commands that were uncommitted when the last split ended.
-    pub(crate) rollback: Rollback,
-    pub(crate) reconfiguration: Reconfiguration,
+    pub rollback: Rollback,
+    pub reconfiguration: Reconfiguration,
     /// Bytes that its transport has received, which the replica itself does not know.
-    pub(crate) received_bytes: u64,
+    pub received_bytes: u64,
 }
 
 impl ReplicaStatus {
     /// Adds up the status of two groups.
-    pub(crate) fn plus(self, other: Self) -> Self {
+    pub fn plus(self, other: Self) -> Self {
         let kept = LogSize { slots: self.kept.slots + other.kept.slots, bytes: self.kept.bytes + other.kept.bytes };
         Self {
             delivered: self.delivered + other.delivered,
@@ -125,12 +125,12 @@ pub struct AppliedSlots(Vec<u64>);
 
 impl AppliedSlots {
     /// Returns the last slot delivered in a group.
-    pub(crate) fn at(&self, group: usize) -> Slot {
+    pub fn at(&self, group: usize) -> Slot {
         self.0.get(group).copied().map_or(Slot::ZERO, Slot)
     }
 
     /// Adds the slots of another incarnation. Each group keeps the highest one, because a later incarnation may get less far.
-    pub(crate) fn add(&mut self, incarnation: &Self) {
+    pub fn add(&mut self, incarnation: &Self) {
         self.0.resize(self.0.len().max(incarnation.0.len()), 0);
         self.0.iter_mut().zip(&incarnation.0).for_each(|(most, &slot)| *most = slot.max(*most));
     }
@@ -176,7 +176,7 @@ pub struct Sides {
 impl Sides {
     /// Places the clients beside the `voters`, in turn. Fewer clients than voters are divided in the same proportion, with
     /// at least one on each side. A client that the config has placed stays with its nearest replica.
-    pub(crate) fn new(target: NodeId, replicas: PeerSet, voters: PeerSet, point: &Point) -> Self {
+    pub fn new(target: NodeId, replicas: PeerSet, voters: PeerSet, point: &Point) -> Self {
         let count = point.load.clients;
         let near = voters.len() - voters.minus(replicas).len();
         let nearest = |index: usize| point.nearest_to(index, point.voters()).filter(|_| point.has_placed_clients());
@@ -211,7 +211,7 @@ impl Sides {
     }
 
     /// Returns whether two nodes are on different sides.
-    pub(crate) fn separates(&self, one: NodeId, other: NodeId) -> bool {
+    pub fn separates(&self, one: NodeId, other: NodeId) -> bool {
         self.is_with_target(one) != self.is_with_target(other)
     }
 }
@@ -219,16 +219,16 @@ impl Sides {
 /// The links between two sets of nodes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Links {
-    pub(crate) from: NodeSet,
-    pub(crate) to: NodeSet,
+    pub from: NodeSet,
+    pub to: NodeSet,
     /// Leaves out the links from `to` back to `from`.
-    pub(crate) one_way: bool,
-    pub(crate) first_client: u32,
+    pub one_way: bool,
+    pub first_client: u32,
 }
 
 /// Some replicas, and some clients by their indices.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct NodeSet {
+pub struct NodeSet {
     pub(crate) replicas: PeerSet,
     pub(crate) clients: PeerSet,
 }
@@ -248,24 +248,24 @@ impl Links {
 
 /// State that a node's thread shares with the conductor.
 #[derive(Debug)]
-pub(crate) struct Shared {
-    pub(crate) control: Control,
-    pub(crate) orders: Orders,
+pub struct Shared {
+    pub control: Control,
+    pub orders: Orders,
     /// Receives the replica's status each turn, if anybody reads it.
-    pub(crate) status: Option<Mutex<ReplicaStatus>>,
+    pub status: Option<Mutex<ReplicaStatus>>,
     /// True if the replica sends its trace each turn, because its process may be killed.
     pub(crate) sends_trace: bool,
     /// Receives usage and statistics now and then, where the process may be killed and lose them.
     pub(crate) stats_slot: Option<StatsSlot>,
     /// Number of nodes, clients included.
-    pub(crate) nodes: usize,
+    pub nodes: usize,
     /// Links to the other nodes, if this node shapes them.
-    pub(crate) shaped: Option<Shaped>,
+    pub shaped: Option<Shaped>,
 }
 
 /// Links from one node to all others, for a node that delays its own frames.
 #[derive(Clone, Debug)]
-pub(crate) struct Shaped {
+pub struct Shaped {
     pub(crate) links: Vec<LinkState>,
     pub(crate) link_bytes: usize,
     pub(crate) clock: Clock,

@@ -1,14 +1,13 @@
 //! Counts of the traffic that crosses regions or takes relays.
 
+use quorumbench_config::spec::Point;
 use quorumbench_node::relays::Envelope;
 use quorumbench_protocols::{Head, NodeId, PeerSet, Transmit};
 use serde::{Deserialize, Serialize};
 
-use crate::spec::Point;
-
 /// The counts of replicas in the window.
 #[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
-pub(crate) struct PeerTraffic {
+pub struct PeerTraffic {
     /// Bytes sent to replicas of other regions.
     pub(crate) cross_region_bytes: u64,
     /// Frames passed on for a leader.
@@ -43,7 +42,7 @@ impl PeerTraffic {
         }
     }
 
-    pub(crate) fn plus(self, other: Self) -> Self {
+    pub fn plus(self, other: Self) -> Self {
         Self {
             cross_region_bytes: self.cross_region_bytes + other.cross_region_bytes,
             relayed_frames: self.relayed_frames + other.relayed_frames,

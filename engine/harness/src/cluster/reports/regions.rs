@@ -1,10 +1,10 @@
 //! Response times by the region of the client.
 
 use hdrhistogram::Histogram;
+use quorumbench_config::spec::Point;
 use quorumbench_node::measure::histogram;
 
 use super::node_report::NodeReport;
-use crate::spec::Point;
 
 /// The commands of one region's clients.
 #[derive(Debug)]
@@ -17,7 +17,7 @@ pub struct RegionTimes {
 
 impl RegionTimes {
     /// Merges the recordings of each region's clients; none without regions.
-    pub(crate) fn all(point: &Point, nodes: &[NodeReport]) -> Vec<Self> {
+    pub fn all(point: &Point, nodes: &[NodeReport]) -> Vec<Self> {
         let mut all: Vec<Self> = Vec::new();
         for (client, (name, node)) in
             point.region_names().into_iter().zip(nodes).skip(point.replica_nodes()).enumerate()

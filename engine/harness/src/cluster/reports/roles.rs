@@ -3,7 +3,7 @@
 use std::hint::black_box;
 use std::io;
 
-use crate::host::instructions::HardwareCounter;
+use quorumbench_machines::host::instructions::HardwareCounter;
 
 /// The role of a node in one turn.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

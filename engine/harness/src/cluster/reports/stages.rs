@@ -12,14 +12,14 @@
 
 use std::collections::BTreeMap;
 
+use quorumbench_config::sorting::SharedSort;
+use quorumbench_config::spec::Point;
 use quorumbench_node::measure::{ClientTimes, Recording};
 use quorumbench_node::replica::node::LeaderTimes;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::node_report::NodeReport;
-use crate::sorting::SharedSort;
-use crate::spec::Point;
 
 mod commit;
 
@@ -48,13 +48,13 @@ pub struct StageTimes {
     /// From the leader's turn that received a batch, until the batch entered the window.
     pub(crate) queue_ns: Option<f64>,
     /// From there until the turn that applied it.
-    pub(crate) commit_ns: Option<f64>,
+    pub commit_ns: Option<f64>,
     /// The turn that applied it, until its answers left.
     pub(crate) apply_ns: Option<f64>,
     /// The links to the leader and back, and the waits for its thread and the client's.
     pub(crate) way_ns: Option<f64>,
     /// Time that is not attributed: of reads beside the log, and of batches that a fault made the client send again.
-    pub(crate) other_ns: f64,
+    pub other_ns: f64,
 }
 
 /// The stages of one batch in nanoseconds, in the order of [`StageTimes`].
@@ -66,7 +66,7 @@ struct Joined {
 
 impl Stages {
     /// Returns `None` if no command was due. In a cluster that `is_steady`, the first copy of each batch reaches the leader.
-    pub(crate) fn of(point: &Point, nodes: &[NodeReport], recording: &Recording, is_steady: bool) -> Option<Self> {
+    pub fn of(point: &Point, nodes: &[NodeReport], recording: &Recording, is_steady: bool) -> Option<Self> {
         let service_ns = Some(recording.service.mean()).filter(|_| !recording.response.is_empty())?;
         let client_ns = (recording.response.mean() - service_ns).max(0.0).round();
         let mut batches = joined(nodes, is_steady);

@@ -60,10 +60,10 @@ impl StallCause {
 
 /// The stalls of one or more replicas, with one entry for each cause that occurred.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
-pub(crate) struct Stalls(pub(crate) Vec<Stall>);
+pub struct Stalls(pub(crate) Vec<Stall>);
 
 impl Stalls {
-    pub(crate) fn add(&mut self, stall: Stall) {
+    pub fn add(&mut self, stall: Stall) {
         let Some(known) = self.0.iter_mut().find(|known| known.cause == stall.cause) else {
             return self.0.push(stall);
         };
@@ -83,17 +83,17 @@ impl<'a> FromIterator<&'a Self> for Stalls {
 /// A finished turn of a replica.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Turn {
-    pub(crate) began: Nanos,
+    pub began: Nanos,
     /// The time at which the replica had done its part, and its log's part began.
-    pub(crate) applied: Nanos,
-    pub(crate) ended: Nanos,
+    pub applied: Nanos,
+    pub ended: Nanos,
     /// `None` unless the log has records to write, to a disk that no fault slows down.
-    pub(crate) pending: Option<PendingRecords>,
+    pub pending: Option<PendingRecords>,
 }
 
 /// The state of a log whose last records are not durable.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct PendingRecords {
+pub struct PendingRecords {
     pub(crate) durable: Lsn,
     pub(crate) has_snapshot: bool,
 }

@@ -6,226 +6,225 @@ use std::path::PathBuf;
 use std::time::{Duration, SystemTime};
 
 use hdrhistogram::Histogram;
+use quorumbench_machines::process::syncs::BlindSpot;
 use quorumbench_node::measure::{Window, histogram};
 use quorumbench_protocols::Nanos;
 use serde::{Deserialize, Serialize};
 
-use crate::process::syncs::BlindSpot;
-
 /// The results of a run of a system, besides its outcome.
 #[derive(Clone, Debug, Default)]
 #[expect(clippy::struct_excessive_bools, reason = "each is a finding of its own")]
-pub(crate) struct SystemReport {
+pub struct SystemReport {
     /// The versions that the members told.
-    pub(crate) versions: BTreeSet<String>,
+    pub versions: BTreeSet<String>,
     /// The names of the endpoints of a user's cluster, and what the run saw of it. All four are empty for started members.
-    pub(crate) endpoints: Vec<String>,
-    pub(crate) elections: Vec<Election>,
-    pub(crate) absences: Vec<Absence>,
+    pub endpoints: Vec<String>,
+    pub elections: Vec<Election>,
+    pub absences: Vec<Absence>,
     /// The endpoints at which several members answered.
-    pub(crate) proxies: Vec<usize>,
+    pub proxies: Vec<usize>,
     /// True if a member did not tell this user its role, or if a description cannot ask for it.
-    pub(crate) is_denied: bool,
+    pub is_denied: bool,
     /// The bytes that the point was allowed to write at its start, and their limit in words.
-    pub(crate) allowance: Option<(u64, String)>,
-    pub(crate) counts: RequestCounts,
+    pub allowance: Option<(u64, String)>,
+    pub counts: RequestCounts,
     /// The error of the last command in the window that failed for good. The client counts such commands among its errors.
-    pub(crate) last_error: Option<String>,
+    pub last_error: Option<String>,
     /// The last error in the window after which a command to a running cluster was sent again.
-    pub(crate) retried_error: Option<String>,
-    pub(crate) window: Option<Window>,
+    pub retried_error: Option<String>,
+    pub window: Option<Window>,
     /// The start of that window on this machine's calendar, for a running cluster.
-    pub(crate) began_at: Option<SystemTime>,
-    pub(crate) watchers: Vec<WatcherReport>,
+    pub began_at: Option<SystemTime>,
+    pub watchers: Vec<WatcherReport>,
     /// The command line of member 0; empty if the run did not start it.
-    pub(crate) command: Vec<String>,
+    pub command: Vec<String>,
     /// True if the leader was not among the endpoints.
-    pub(crate) is_forwarded: bool,
+    pub is_forwarded: bool,
     /// The operations of all clients, if the run is checked or has watchers.
-    pub(crate) history: Vec<RecordedOperation>,
+    pub history: Vec<RecordedOperation>,
     /// The preloaded value of each key in the history, as a write before all those operations.
-    pub(crate) first_writes: Vec<RecordedOperation>,
+    pub first_writes: Vec<RecordedOperation>,
     /// A read of each written key, after all those operations.
-    pub(crate) last_reads: Vec<RecordedOperation>,
+    pub last_reads: Vec<RecordedOperation>,
     /// True if those reads failed, so that lost writes may be unseen.
-    pub(crate) lacks_last_reads: bool,
+    pub lacks_last_reads: bool,
     /// The message about keys that could not be removed.
-    pub(crate) keys_left: Option<String>,
+    pub keys_left: Option<String>,
     /// The command that removes the point's keys from a running cluster, if one is known.
-    pub(crate) removal: Option<String>,
-    pub(crate) by_member: MemberRecords,
-    pub(crate) trial: TrialFindings,
+    pub removal: Option<String>,
+    pub by_member: MemberRecords,
+    pub trial: TrialFindings,
     /// The warm-up before the load; `None` for a user's cluster.
-    pub(crate) warm_up: Option<WarmUp>,
+    pub warm_up: Option<WarmUp>,
     /// The output of the members, if the run is checked.
-    pub(crate) logs: Vec<MemberLog>,
+    pub logs: Vec<MemberLog>,
     /// The folder in which that output was kept on request.
-    pub(crate) logs_folder: Option<PathBuf>,
+    pub logs_folder: Option<PathBuf>,
     /// True if a started member has told an applied index.
-    pub(crate) tells_applied: bool,
+    pub tells_applied: bool,
     /// The CPU time of a described system's drivers in the window.
-    pub(crate) driver_cpu_ns: Option<u64>,
+    pub driver_cpu_ns: Option<u64>,
     /// The longest time in the window for which one of their threads ran, or waited for a core.
-    pub(crate) busiest_driver_ns: Option<u64>,
+    pub busiest_driver_ns: Option<u64>,
     /// A member that made no sync while its disk was to be slow, and the reason why the run may have missed some.
-    pub(crate) never_delayed: Option<(usize, Option<BlindSpot>)>,
+    pub never_delayed: Option<(usize, Option<BlindSpot>)>,
 }
 
 /// The findings of a started system's trial.
 #[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
 #[expect(clippy::struct_excessive_bools, reason = "each is a finding of its own")]
-pub(crate) struct TrialFindings {
+pub struct TrialFindings {
     /// The time from the start of the first member until the cluster was ready.
-    pub(crate) start_time: Duration,
+    pub start_time: Duration,
     /// True if a member could not listen on ports that were reserved for it.
-    pub(crate) needs_free_ports: bool,
+    pub needs_free_ports: bool,
     /// True if the leader kept acknowledging writes while a majority was paused.
-    pub(crate) is_unreplicated: bool,
+    pub is_unreplicated: bool,
     /// True if it did so only at first.
-    pub(crate) has_late_votes: bool,
+    pub has_late_votes: bool,
     /// True if it served a read then.
-    pub(crate) has_local_reads: bool,
+    pub has_local_reads: bool,
     /// True if it claims `fsync`, and acknowledged a write while the syncs of all members were held.
-    pub(crate) is_unsynced: bool,
+    pub is_unsynced: bool,
     /// The reason why such an acknowledgement proves nothing, if there was one.
-    pub(crate) untested_sync: Option<BlindSpot>,
+    pub untested_sync: Option<BlindSpot>,
     /// True if an open write held up a later request on its connection.
-    pub(crate) is_serial: bool,
+    pub is_serial: bool,
     /// True if it closes each connection after one response.
-    pub(crate) closes_connections: bool,
-    pub(crate) warm_up: WarmUp,
+    pub closes_connections: bool,
+    pub warm_up: WarmUp,
 }
 
 /// The requests that brought a cluster up to its speed, and what they have shown.
 #[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
-pub(crate) struct WarmUp {
+pub struct WarmUp {
     /// The time that a trial's warm-up takes at least.
-    pub(crate) planned: Duration,
-    pub(crate) took: Duration,
+    pub planned: Duration,
+    pub took: Duration,
     /// The requests that succeeded.
-    pub(crate) requests: u64,
+    pub requests: u64,
     /// Their rate in the last quarter of the time, and the time after which it was first nearly reached.
-    pub(crate) per_s: f64,
-    pub(crate) reached_after: Duration,
+    pub per_s: f64,
+    pub reached_after: Duration,
     /// True if that rate was still rising.
-    pub(crate) is_unsettled: bool,
+    pub is_unsettled: bool,
     /// The time of the quickest write.
-    pub(crate) latency: Duration,
+    pub latency: Duration,
     /// The time after which a request will get no response; `None` unless the system has lost one.
-    pub(crate) lost_after: Option<Duration>,
+    pub lost_after: Option<Duration>,
 }
 
 /// The output of a member or a driver.
 #[derive(Clone, Debug)]
-pub(crate) struct MemberLog {
-    pub(crate) file: String,
-    pub(crate) bytes: Vec<u8>,
+pub struct MemberLog {
+    pub file: String,
+    pub bytes: Vec<u8>,
 }
 
 /// The service that clients got from each member of a user's cluster.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct MemberRecords {
+pub struct MemberRecords {
     /// The requests in the window, by endpoint.
-    pub(crate) requests: Vec<MemberRequests>,
-    pub(crate) waits: Vec<MemberWait>,
+    pub requests: Vec<MemberRequests>,
+    pub waits: Vec<MemberWait>,
     /// The send times of writes that were repeated after an error which left their outcome unknown.
-    pub(crate) unknown: Vec<Nanos>,
+    pub unknown: Vec<Nanos>,
 }
 
 #[derive(Clone, Debug)]
-pub(crate) struct MemberRequests {
+pub struct MemberRequests {
     /// The time of each request until its response or its failure.
-    pub(crate) latencies: Histogram<u64>,
-    pub(crate) errors: u64,
+    pub latencies: Histogram<u64>,
+    pub errors: u64,
 }
 
 /// A long time in which a client had writes, or reads, waiting for one member, and none of them succeeded.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct MemberWait {
-    pub(crate) endpoint: usize,
-    pub(crate) during: Range<Nanos>,
+pub struct MemberWait {
+    pub endpoint: usize,
+    pub during: Range<Nanos>,
 }
 
 /// The first news of a leader.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Election {
-    pub(crate) at: Nanos,
-    pub(crate) term: u64,
+pub struct Election {
+    pub at: Nanos,
+    pub term: u64,
     /// The endpoint at which it answers, if it has one of its own.
-    pub(crate) leader: Option<usize>,
+    pub leader: Option<usize>,
     /// The last time at which its predecessor still claimed to lead, and so may have acknowledged writes.
-    pub(crate) contested_until: Nanos,
+    pub contested_until: Nanos,
 }
 
 /// A time in which an endpoint did not answer.
 #[derive(Clone, Debug)]
-pub(crate) struct Absence {
-    pub(crate) endpoint: usize,
-    pub(crate) from: Nanos,
+pub struct Absence {
+    pub endpoint: usize,
+    pub from: Nanos,
     /// `None` if it never came back.
-    pub(crate) until: Option<Nanos>,
-    pub(crate) cause: String,
+    pub until: Option<Nanos>,
+    pub cause: String,
 }
 
 /// Counts of the requests that clients sent.
 #[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct RequestCounts {
-    pub(crate) all: u64,
+pub struct RequestCounts {
+    pub all: u64,
     /// Requests that waited because their connection had `max_open` others.
-    pub(crate) held: u64,
-    pub(crate) max_open: usize,
+    pub held: u64,
+    pub max_open: usize,
     /// Commands that waited in the client because the guard allowed no further request.
-    pub(crate) throttled: u64,
+    pub throttled: u64,
     /// Requests that were refused because the login had expired.
-    pub(crate) expired: u64,
+    pub expired: u64,
     /// Reads in the window that found nothing, although their key was preloaded.
-    pub(crate) empty_reads: u64,
+    pub empty_reads: u64,
     /// Reads in the window that found a value of a length that no write had.
-    pub(crate) wrong_reads: u64,
+    pub wrong_reads: u64,
     /// Writes that a member had not answered when their client ended.
-    pub(crate) abandoned: u64,
+    pub abandoned: u64,
 }
 
 /// The events that a watcher got.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct WatcherReport {
-    pub(crate) events: Vec<WatchEvent>,
+pub struct WatcherReport {
+    pub events: Vec<WatchEvent>,
     /// True if a compaction removed events while the watcher was away, as a system may.
-    pub(crate) has_gap: bool,
+    pub has_gap: bool,
     /// The reason why it had no working watch at the end. The system is then not to blame for the last events.
-    pub(crate) failure: Option<String>,
+    pub failure: Option<String>,
 }
 
 /// A write as it reached a watcher.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct WatchEvent {
-    pub(crate) key: u64,
-    pub(crate) version: u64,
-    pub(crate) at_ns: u64,
+pub struct WatchEvent {
+    pub key: u64,
+    pub version: u64,
+    pub at_ns: u64,
 }
 
 /// A request that a member got, unless it certainly had no effect. Systems do not recognize copies, so each copy is one.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) struct RecordedOperation {
-    pub(crate) key: u64,
-    pub(crate) is_write: bool,
+pub struct RecordedOperation {
+    pub key: u64,
+    pub is_write: bool,
     /// The hash of the value that was written or read; `None` for an absent key.
-    pub(crate) value: Option<u64>,
-    pub(crate) client: u32,
-    pub(crate) member: u32,
-    pub(crate) sent_ns: u64,
+    pub value: Option<u64>,
+    pub client: u32,
+    pub member: u32,
+    pub sent_ns: u64,
     /// The time that its command had waited before, in the client and in earlier requests; 0 without watchers.
-    pub(crate) waited_ns: u64,
+    pub waited_ns: u64,
     /// `None` for a write whose outcome is unknown.
-    pub(crate) answered_ns: Option<u64>,
+    pub answered_ns: Option<u64>,
     /// The version that the reply had, if the system tells it.
-    pub(crate) version: Option<u64>,
+    pub version: Option<u64>,
     /// The version that a compare-and-swap expected. One that found another is a read.
-    pub(crate) expected: Option<u64>,
+    pub expected: Option<u64>,
 }
 
 impl MemberRecords {
-    pub(crate) fn add(&mut self, other: Self) {
+    pub fn add(&mut self, other: Self) {
         self.requests.resize_with(other.requests.len(), MemberRequests::default);
         for (sum, more) in self.requests.iter_mut().zip(other.requests) {
             sum.latencies += more.latencies;
@@ -237,7 +236,7 @@ impl MemberRecords {
 }
 
 impl MemberWait {
-    pub(crate) fn length_within(&self, window: Window) -> u64 {
+    pub fn length_within(&self, window: Window) -> u64 {
         window.overlap_ns(self.during.start, self.during.end)
     }
 }
@@ -249,7 +248,7 @@ impl Default for MemberRequests {
 }
 
 impl RequestCounts {
-    pub(crate) fn add(&mut self, other: Self) {
+    pub fn add(&mut self, other: Self) {
         (self.all, self.held, self.expired) =
             (self.all + other.all, self.held + other.held, self.expired + other.expired);
         self.abandoned += other.abandoned;
@@ -261,7 +260,7 @@ impl RequestCounts {
 }
 
 /// Returns the hash that stands for a value in a history. Written values differ in their first eight bytes.
-pub(crate) fn hash_of(value: &[u8]) -> u64 {
+pub fn hash_of(value: &[u8]) -> u64 {
     let (first, rest) = value.split_first_chunk().unwrap_or((&[0; 8], value));
     u64::from_le_bytes(*first) ^ u64::from(crc32c::crc32c(rest))
 }

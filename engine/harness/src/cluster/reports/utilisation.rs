@@ -1,10 +1,10 @@
 //! The utilisation of each node's CPU, links, disk and window.
 
+use quorumbench_config::spec::Point;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::node_report::NodeReport;
-use crate::spec::Point;
 
 /// The utilisation of the nodes in the window. A share is null where no node has the role, or where it is not measured.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
@@ -46,23 +46,23 @@ pub struct NodeUse {
     pub nic_received: Option<f64>,
     /// Commands that it had applied at the end, and that were not on its disk yet.
     #[serde(skip)]
-    pub unsynced_commands: u64,
+    pub(crate) unsynced_commands: u64,
     #[serde(skip)]
-    pub(crate) unstored: Unstored,
+    pub unstored: Unstored,
 }
 
 /// Measurements that serve only to name a bottleneck.
 #[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct Unstored {
+pub struct Unstored {
     /// The share of the window for which the node's thread worked, for any node, or waited for a core.
     pub(crate) runnable: f64,
     /// Bytes a second to all other replicas.
     pub(crate) peer_bytes_per_s: f64,
     /// The share of the window that the log's writes took; in virtual time without their syncs.
-    pub(crate) writing: f64,
-    pub(crate) writes_per_s: f64,
+    pub writing: f64,
+    pub writes_per_s: f64,
     /// The mean commit and the shortest, in the slowest group that the node led.
-    pub(crate) commit_ns: Option<(u64, u64)>,
+    pub commit_ns: Option<(u64, u64)>,
 }
 
 /// The role of a node.
@@ -89,7 +89,7 @@ impl NodeRole {
 }
 
 impl NodeUses {
-    pub(crate) fn of(point: &Point, reports: &[NodeReport], window_ns: u64) -> Self {
+    pub fn of(point: &Point, reports: &[NodeReport], window_ns: u64) -> Self {
         let each: Vec<_> =
             reports.iter().enumerate().map(|(id, node)| NodeUse::of(point, id, node, window_ns)).collect();
         let highest = |roles: &[NodeRole], of: fn(&NodeUse) -> Option<f64>| {

@@ -1,10 +1,10 @@
 //! The work of nodes, in the units that `[cost]` has prices for.
 
+use quorumbench_config::spec::keys::{COMMAND, FRAME, KIB, SEND, SLOT, TURN};
+use quorumbench_config::spec::{Key, Point};
 use quorumbench_protocols::{NodeId, PeerSet, Recipients, Transmit};
 
 use super::node_report::NodeReport;
-use crate::spec::keys::{COMMAND, FRAME, KIB, SEND, SLOT, TURN};
-use crate::spec::{Key, Point};
 
 /// The work of a node, in a turn or in the window.
 #[derive(Clone, Copy, Debug)]
@@ -117,7 +117,7 @@ impl Work {
         (bytes_ns + commands_ns) as f64 / parts.iter().sum::<u64>().max(1) as f64
     }
 
-    pub(crate) fn of(NodeReport { usage, stats, sends, .. }: &NodeReport) -> Self {
+    pub fn of(NodeReport { usage, stats, sends, .. }: &NodeReport) -> Self {
         Self {
             turns: stats.turns,
             frames: usage.counters.sent_frames + usage.counters.received_frames,

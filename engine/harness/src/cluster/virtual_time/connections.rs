@@ -1,12 +1,12 @@
 //! The connections between the members of a world: a send buffer, and then a link.
 
+use quorumbench_config::spec::Point;
+use quorumbench_config::spec::keys::SEND_BUFFER;
 use quorumbench_node::virtual_time::send_buffer::{BufferedWrite, SendBuffer};
 use quorumbench_protocols::{Frame, Head, Nanos, NodeId, Transmit};
 use quorumbench_transports::ConnectionChange;
 
 use super::{Carried, Planned, What, World};
-use crate::spec::Point;
-use crate::spec::keys::SEND_BUFFER;
 
 /// Returns the send buffers of all connections, by sender and then by receiver.
 pub(super) fn buffers(point: &Point) -> Vec<SendBuffer<Planned>> {

@@ -11,6 +11,9 @@
 
 use std::collections::VecDeque;
 
+use quorumbench_config::spec::Point;
+use quorumbench_config::spec::keys::POLICY;
+use quorumbench_config::spec::settings::shedding::Policy;
 use quorumbench_node::load::batch::BatchHead;
 use quorumbench_node::load::request::Request;
 use quorumbench_node::relays::{Report, is_of_relays};
@@ -19,9 +22,6 @@ use quorumbench_protocols::{Frame, Head, NodeId};
 
 use crate::cluster::nodes::groups::is_reachability;
 use crate::cluster::reports::work::{Prices, Work};
-use crate::spec::Point;
-use crate::spec::keys::POLICY;
-use crate::spec::settings::shedding::Policy;
 
 /// The frames that do not fit into a replica's next turn.
 #[derive(Debug)]

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::io;
 
+use quorumbench_config::spec::Point;
 use quorumbench_node::client::Client;
 use quorumbench_node::measure::Window;
 use quorumbench_node::replica::node::{NodeStats, StorageMode};
@@ -22,7 +23,6 @@ use crate::cluster::reports::meter::CounterSnapshot;
 use crate::cluster::reports::peer_traffic::PeerTraffic;
 use crate::cluster::reports::roles::{Role, RoleCounter};
 use crate::cluster::reports::stalls::{MIN_STALL_NS, Stall, StallCause, Stalls};
-use crate::spec::Point;
 
 /// A node with its disk and its faults.
 pub(super) struct Member {

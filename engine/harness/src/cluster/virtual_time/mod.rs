@@ -8,6 +8,10 @@
 //! snapshot costs only its bytes on the disk. No code here reads a clock, so the same seed gives the same result on every
 //! machine.
 
+use quorumbench_config::spec::keys::BLOCKING;
+use quorumbench_config::spec::{Fault, FaultKind, Point};
+use quorumbench_machines::packets::LinkLoss;
+use quorumbench_machines::process::error::DriveError;
 use quorumbench_node::client::Client;
 use quorumbench_node::virtual_time::disk::Written;
 use quorumbench_node::virtual_time::network::Network;
@@ -27,10 +31,6 @@ use super::reports::meter::CounterSnapshot;
 use super::reports::orders::{Order, ReplicaStatus};
 use super::reports::roles::RoleCounter;
 use super::reports::work::{self, Prices, Work};
-use crate::packets::LinkLoss;
-use crate::process::error::DriveError;
-use crate::spec::keys::BLOCKING;
-use crate::spec::{Fault, FaultKind, Point};
 
 mod connections;
 mod intake;

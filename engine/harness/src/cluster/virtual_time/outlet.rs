@@ -5,10 +5,10 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
+use quorumbench_config::spec::Point;
 use quorumbench_protocols::{Head, NodeId, Recipients, Transmit};
 
 use crate::cluster::reports::work::{Prices, max_work_ns};
-use crate::spec::Point;
 
 /// The frames that did not fit into a replica's last turn.
 #[derive(Debug)]

@@ -4,16 +4,16 @@
 
 use std::time::Duration;
 
+use quorumbench_config::spec::keys::SEND_BUFFER;
+use quorumbench_config::spec::{Emulation, QuicCongestion, TransportName};
+use quorumbench_config::text::{bytes_text, thousands, three_digits, time_text};
+use quorumbench_machines::host::Root;
 use quorumbench_node::settings::units::size_text;
 use quorumbench_node::virtual_time::send_buffer::USABLE_SHARE;
 
 use super::links::Traffic;
 use super::{Bottleneck, Evidence, MIN_NEARLY_BUSY, MIN_SATURATED, Resource, Used, percent};
 use crate::cluster::Connection;
-use crate::host::Root;
-use crate::spec::keys::SEND_BUFFER;
-use crate::spec::{Emulation, QuicCongestion, TransportName};
-use crate::text::{bytes_text, thousands, three_digits, time_text};
 
 impl Evidence<'_> {
     /// Names a connection that commands need, and on which data waited at most readings. A receiver that does not read is no

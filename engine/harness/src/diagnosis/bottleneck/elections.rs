@@ -1,9 +1,10 @@
 //! The rule for a cluster that loses its leaders without a fault. Resent commands then fill resources that are not the cause.
 
+use quorumbench_config::spec::duration_text;
+use quorumbench_config::spec::keys::ELECTION_TIMEOUT;
+
 use super::{Bottleneck, Evidence, Resource};
 use crate::diagnosis::rules::elections::has_lost_a_leader;
-use crate::spec::duration_text;
-use crate::spec::keys::ELECTION_TIMEOUT;
 
 impl Evidence<'_> {
     /// Names the election timeout, if arithmetic explains the loss of a leader, or timeouts took much of the window.

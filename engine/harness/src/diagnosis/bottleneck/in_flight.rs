@@ -3,13 +3,13 @@
 
 use std::time::Duration;
 
+use quorumbench_config::spec::Placement;
+use quorumbench_config::spec::keys::{BLOCKING, COMMAND, FORMED_BY, SEND};
+use quorumbench_config::text::time_text;
 use quorumbench_node::settings::OnConflict;
 
 use super::{Bottleneck, Evidence, MIN_BUSY, MIN_CONTENDED, Resource, Used, commands_text, percent};
 use crate::cluster::{NodeRole, StageTimes};
-use crate::spec::Placement;
-use crate::spec::keys::{BLOCKING, COMMAND, FORMED_BY, SEND};
-use crate::text::time_text;
 
 impl Evidence<'_> {
     /// Names the streams that a member of a system allows a connection, if most requests waited for one.

@@ -1,12 +1,12 @@
 //! The utilisation of links whose bandwidth the config states.
 
+use quorumbench_config::spec::EntryName;
+use quorumbench_config::spec::derived::relays::RouteLink;
+use quorumbench_config::text::bytes_text;
 use quorumbench_protocols::{Head, NodeId};
 
 use super::{Bottleneck, Evidence, Resource, Used, percent};
 use crate::cluster::NodeRole;
-use crate::spec::EntryName;
-use crate::spec::derived::relays::RouteLink;
-use crate::text::bytes_text;
 
 /// The load of one link.
 #[derive(Clone, Copy)]

@@ -50,16 +50,16 @@
 //! A test draws 200 configs in virtual time and doubles the resource that each names: throughput must rise by a tenth,
 //! or another limit be named. `scripts/measurements/bottlenecks.py` relieves a window, a link, a disk and a leader in real time.
 
+use quorumbench_config::sorting::SharedSort;
+use quorumbench_config::spec::keys::{MAX_RATE, POLICY};
+use quorumbench_config::spec::settings::shedding::Policy;
+use quorumbench_config::spec::{Batch, OperationKind, Point, ProtocolName};
+use quorumbench_config::text::{thousands, time_text};
+use quorumbench_machines::host::disk::Disk;
 use quorumbench_protocols::Head;
 
 use crate::cluster::{Measured, NodeRole, NodeUse, Stages};
-use crate::host::disk::Disk;
 use crate::results::{Bottleneck, PointRecord, Resource, Shortfall};
-use crate::sorting::SharedSort;
-use crate::spec::keys::{MAX_RATE, POLICY};
-use crate::spec::settings::shedding::Policy;
-use crate::spec::{Batch, OperationKind, Point, ProtocolName};
-use crate::text::{thousands, time_text};
 
 mod connections;
 mod elections;

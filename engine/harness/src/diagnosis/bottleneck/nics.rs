@@ -1,12 +1,12 @@
 //! The utilisation of NICs in virtual time.
 
+use quorumbench_config::spec::FirstLeader;
+use quorumbench_config::text::bytes_text;
 use quorumbench_node::relays::Topology;
 use quorumbench_protocols::NodeId;
 
 use super::{Bottleneck, Evidence, MIN_BACKLOGGED, MIN_SATURATED, Resource, Used, percent};
 use crate::cluster::{NodeRole, NodeUse};
-use crate::spec::FirstLeader;
-use crate::text::bytes_text;
 
 impl Evidence<'_> {
     /// Returns the fullest NIC that sends for a replica which clients send to. With relays, a relay's or the leader's

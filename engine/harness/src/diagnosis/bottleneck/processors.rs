@@ -1,10 +1,11 @@
 //! The utilisation of CPUs, cores and disks.
 
+use quorumbench_config::spec::{Placement, Wait};
+use quorumbench_config::text::{bytes_text, three_digits, time_text};
+
 use super::{Bottleneck, Evidence, MIN_BUSY, Resource, Used, commands_text, percent};
 use crate::cluster::{NodeRole, NodeUse};
 use crate::diagnosis::warnings::BUSY_MACHINE;
-use crate::spec::{Placement, Wait};
-use crate::text::{bytes_text, three_digits, time_text};
 
 impl Evidence<'_> {
     /// Returns the time that a quorum's disks spend on bytes. With group commit, even a light load keeps them syncing.

@@ -1,11 +1,11 @@
 //! The relays and links that a quorum needs under `cluster.relays`.
 
+use quorumbench_config::spec::Point;
+use quorumbench_config::spec::derived::relays::RouteLink;
 use quorumbench_protocols::NodeId;
 
 use super::Evidence;
 use crate::cluster::{Measured, NodeRole, NodeUse};
-use crate::spec::Point;
-use crate::spec::derived::relays::RouteLink;
 
 /// The routes from the leader of one consensus group.
 pub(super) struct GroupRoutes {

@@ -1,16 +1,16 @@
 //! The warnings that faults cause: a lost majority, an outage, less throughput.
 
+use quorumbench_config::fault_kinds::{FaultEffect, FaultInfo, FaultName, FaultText};
+use quorumbench_config::sorting::SharedSort;
+use quorumbench_config::spec::figures::Figure;
+use quorumbench_config::text::{joined, rate_text, time_text};
 use quorumbench_node::measure::{MIN_WAIT_NS, Outage};
 use serde::Deserialize;
 use serde_json::{Map, Value as Json};
 
 use super::kind::Found;
 use crate::cluster::OBSERVED;
-use crate::fault_kinds::{FaultEffect, FaultInfo, FaultName, FaultText};
-use crate::figures::Figure;
 use crate::results::{FaultLine, PointRecord};
-use crate::sorting::SharedSort;
-use crate::text::{joined, rate_text, time_text};
 
 pub(super) fn no_quorum(result: &PointRecord) -> Option<Found> {
     let lacking = result.faults.iter().enumerate().filter_map(|(index, fault)| {

@@ -1,13 +1,13 @@
 //! A row of the table of warnings: a warning, a loss or a violation, and what it does to the figures of its point.
 
+use quorumbench_config::spec::figures::Figure;
+use quorumbench_config::text::thousands;
 use serde::Deserialize;
 use serde_json::Value as Json;
 
 use super::repetition::Repetition;
 use crate::cluster::{Stall, StallCause};
-use crate::figures::Figure;
 use crate::results::{FaultLine, PointRecord, PointWarning};
-use crate::text::thousands;
 
 /// A kind of warning.
 #[expect(clippy::struct_excessive_bools, reason = "each is a property of its own")]
@@ -94,17 +94,17 @@ pub struct Found {
     pub text: String,
 }
 
-pub(crate) const fn warning(code: &'static str, meaning: &'static str, remedy: &'static str) -> WarningKind {
+pub const fn warning(code: &'static str, meaning: &'static str, remedy: &'static str) -> WarningKind {
     WarningKind { meaning, remedy, telling: Telling::Never, ..found(code, Source::Warning) }
 }
 
 /// Describes the warning about stalls with one cause.
-pub(crate) const fn stall(cause: StallCause, meaning: &'static str, remedy: &'static str) -> WarningKind {
+pub const fn stall(cause: StallCause, meaning: &'static str, remedy: &'static str) -> WarningKind {
     WarningKind { source: Source::Stall(cause), ..warning(cause.code(), meaning, remedy) }.told("").of_overload()
 }
 
 /// Describes a loss or violation by the figures that measure it. The first of them counts it.
-pub(crate) const fn loss_or_violation(
+pub const fn loss_or_violation(
     figures: &'static [&'static str],
     whole: Option<&'static str>,
     mark: &'static str,
@@ -116,7 +116,7 @@ pub(crate) const fn loss_or_violation(
 }
 
 /// Describes a warning that is found in the figures of a line, and told.
-pub(crate) const fn found(code: &'static str, source: Source) -> WarningKind {
+pub const fn found(code: &'static str, source: Source) -> WarningKind {
     WarningKind {
         code,
         source,
@@ -140,7 +140,7 @@ pub(crate) const fn found(code: &'static str, source: Source) -> WarningKind {
 
 impl WarningKind {
     /// Sets the rule, which each repetition of a point with commands is checked against.
-    pub(crate) const fn raised_by(self, rule: fn(&Repetition<'_>) -> Option<String>) -> Self {
+    pub const fn raised_by(self, rule: fn(&Repetition<'_>) -> Option<String>) -> Self {
         Self { rule: Some(Rule::Once(rule)), ..self }
     }
 
@@ -150,33 +150,33 @@ impl WarningKind {
     }
 
     /// Sets the effect on a point, and the words beside its figures. Without this, a warning is a note.
-    pub(crate) const fn marks(self, severity: WarningSeverity, mark: &'static str) -> Self {
+    pub const fn marks(self, severity: WarningSeverity, mark: &'static str) -> Self {
         Self { severity, mark, ..self }
     }
 
     /// Lets candidates compare if each has at least half as much of it.
-    pub(crate) const fn unless_shared(self) -> Self {
+    pub const fn unless_shared(self) -> Self {
         Self { compares_if_shared: true, ..self }
     }
 
-    pub(crate) const fn even_if_shared(self) -> Self {
+    pub const fn even_if_shared(self) -> Self {
         Self { compares_if_shared: false, ..self }
     }
 
-    pub(crate) const fn measured_by(self, measured_by: &'static [&'static str]) -> Self {
+    pub const fn measured_by(self, measured_by: &'static [&'static str]) -> Self {
         Self { measured_by, ..self }
     }
 
-    pub(crate) const fn reaches(self, reaches: fn(&Json, Figure) -> bool) -> Self {
+    pub const fn reaches(self, reaches: fn(&Json, Figure) -> bool) -> Self {
         Self { reaches, ..self }
     }
 
     /// Makes it a problem that an answer names, after these words.
-    pub(crate) const fn told(self, head: &'static str) -> Self {
+    pub const fn told(self, head: &'static str) -> Self {
         Self { telling: Telling::First(head), ..self }
     }
 
-    pub(crate) const fn told_last(self) -> Self {
+    pub const fn told_last(self) -> Self {
         Self { telling: Telling::Last, ..self }
     }
 
@@ -184,15 +184,15 @@ impl WarningKind {
         Self { telling: Telling::Never, ..self }
     }
 
-    pub(crate) const fn understates(self, reason: &'static str) -> Self {
+    pub const fn understates(self, reason: &'static str) -> Self {
         Self { understates: Some(reason), ..self }
     }
 
-    pub(crate) const fn breaks_safety(self) -> Self {
+    pub const fn breaks_safety(self) -> Self {
         Self { breaks_safety: true, ..self }
     }
 
-    pub(crate) const fn of_overload(self) -> Self {
+    pub const fn of_overload(self) -> Self {
         Self { is_of_overload: true, ..self }
     }
 
@@ -200,17 +200,17 @@ impl WarningKind {
         Self { is_of_generator: true, ..self }
     }
 
-    pub(crate) const fn noise(self) -> Self {
+    pub const fn noise(self) -> Self {
         Self { is_noise: true, ..self }
     }
 
     /// Names the faults that explain it.
-    pub(crate) const fn after(self, follows_from: fn(&FaultLine) -> bool) -> Self {
+    pub const fn after(self, follows_from: fn(&FaultLine) -> bool) -> Self {
         Self { follows_from, ..self }
     }
 
     /// Returns a warning of this kind, for a check or a trial that finds it in passing.
-    pub(crate) fn warn(&self, text: impl Into<String>) -> PointWarning {
+    pub fn warn(&self, text: impl Into<String>) -> PointWarning {
         PointWarning::new(self.code, text)
     }
 

@@ -1,10 +1,10 @@
 //! Decides whether a figure can be believed. Answers, tables, reports, limits, `tune`, `compare` and `history` all ask [`doubts`].
 
+use quorumbench_config::spec::figures::Figure;
 use serde_json::Value as Json;
 
 use crate::diagnosis::rules::generator::is_mostly_lag;
 use crate::diagnosis::warnings::{GENERATOR_LIMITED, UNCHECKED};
-use crate::figures::Figure;
 use crate::results::{Percentiles, PointRecord, PointWarning};
 
 mod faults;
@@ -14,13 +14,13 @@ pub mod reference;
 mod repetition;
 mod table;
 
-pub use faults::P99AcrossFaults;
 pub use kind::{Found, Source, Telling, WarningKind, WarningSeverity, stored_stall};
-pub(crate) use kind::{found, loss_or_violation, stall, warning};
+pub use kind::{found, loss_or_violation, stall, warning};
 pub use repetition::Repetition;
+pub use table::ERRORS;
 pub(crate) use table::FAMILY_WARNINGS;
+pub(crate) use table::HAD_ERRORS;
 pub use table::{ENDLESS, FLAGGED, LOWER_BOUNDS, POLLED, is_cut_short, named, warning_kinds};
-pub(crate) use table::{ERRORS, HAD_ERRORS};
 
 /// A warning that reaches a figure.
 #[derive(Clone)]

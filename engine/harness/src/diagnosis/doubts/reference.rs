@@ -2,11 +2,12 @@
 
 use std::fmt::Write as _;
 
+use quorumbench_config::sorting::SharedSort;
+use quorumbench_config::spec::figures::Figure;
+use quorumbench_config::text::{joined, table_cell};
+
 use super::kind::{Source, WarningKind, WarningSeverity};
 use super::table::warning_kinds;
-use crate::figures::Figure;
-use crate::sorting::SharedSort;
-use crate::text::{joined, table_cell};
 
 /// Lists all warnings with their meanings.
 pub fn list() -> String {

@@ -1,10 +1,11 @@
 //! The input of the rules that raise warnings.
 
+use quorumbench_config::spec::{Point, Run, Spec};
+use quorumbench_machines::host::disk::Disk;
+
 use crate::check::witness::WitnessViolation;
 use crate::cluster::Measured;
-use crate::host::disk::Disk;
 use crate::results::PointRecord;
-use crate::spec::{Point, Run, Spec};
 
 /// A repetition of a point with commands, before it is stored.
 pub struct Repetition<'a> {

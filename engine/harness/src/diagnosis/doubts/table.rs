@@ -1,6 +1,10 @@
 //! The table of warnings. A row with a rule stands beside that rule in `rules/`, and families add their own rows. The rows that are
 //! written out here have no rule: they are found in stored lines.
 
+use quorumbench_config::fault_kinds::FaultEffect;
+use quorumbench_config::installed::Installed;
+use quorumbench_config::spec::figures::{Figure, void};
+use quorumbench_config::text::rate_text;
 use quorumbench_node::measure::Effect;
 use serde_json::Value as Json;
 
@@ -12,11 +16,7 @@ use crate::cluster::EventKind;
 use crate::diagnosis::rules;
 use crate::diagnosis::rules::generator::is_late;
 use crate::diagnosis::warnings::{GENERATOR_LIMITED, OVERLOADED, commands_beyond};
-use crate::fault_kinds::FaultEffect;
-use crate::figures::{Figure, void};
-use crate::installed::Installed;
 use crate::results::{Bottleneck, PointRecord, PointWarning, Resource};
-use crate::text::rate_text;
 
 /// The rows that families add.
 pub(crate) static FAMILY_WARNINGS: Installed<&WarningKind> = Installed::empty();
@@ -42,7 +42,7 @@ pub const ENDLESS: &str = "endless";
 const GIVEN_UP: &str = "given_up";
 
 /// The figures that count commands without a result.
-pub(crate) const ERRORS: &[&str] = &["errors", "availability"];
+pub const ERRORS: &[&str] = &["errors", "availability"];
 pub(crate) const HAD_ERRORS: &str = "had errors or timeouts";
 
 /// Warnings of the service, which come before those that families add.

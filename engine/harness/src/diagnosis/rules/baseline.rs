@@ -1,9 +1,10 @@
 //! A baseline that was slower than a protocol above it, so that something has disturbed the baseline itself.
 
+use quorumbench_config::spec::ProtocolName;
+use quorumbench_config::text::{thousands, time_or_none};
+
 use crate::diagnosis::doubts::{WarningKind, warning};
 use crate::results::PointWarning;
-use crate::spec::ProtocolName;
-use crate::text::{thousands, time_or_none};
 
 pub(crate) const SLOW_FLOOR: WarningKind = warning(
     "slow_floor",

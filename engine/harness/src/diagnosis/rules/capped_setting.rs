@@ -1,8 +1,9 @@
 //! A sweep whose values give the same cluster, because a second limit caps them all.
 
+use quorumbench_config::spec::Cap;
+use quorumbench_config::text::joined;
+
 use crate::diagnosis::doubts::{Repetition, WarningKind, warning};
-use crate::spec::Cap;
-use crate::text::joined;
 
 pub(crate) const CAPPED_SETTING: WarningKind = warning(
     "capped_setting",

@@ -5,7 +5,7 @@ use quorumbench_protocols::ReadMode;
 use crate::diagnosis::doubts::{Repetition, WarningKind, WarningSeverity, warning};
 use crate::diagnosis::warnings;
 
-pub(crate) const VIOLATED: WarningKind = warning(
+pub const VIOLATED: WarningKind = warning(
     warnings::VIOLATED,
     "the check found a violation in an outside system, so the run is invalid",
     "read the members' logs",
@@ -15,7 +15,7 @@ pub(crate) const VIOLATED: WarningKind = warning(
 .breaks_safety()
 .raised_by(|repetition| repetition.violation.map(ToString::to_string));
 
-pub(crate) const NOT_LINEARIZABLE: WarningKind = warning(
+pub const NOT_LINEARIZABLE: WarningKind = warning(
     warnings::NOT_LINEARIZABLE,
     "--check found a violation that the point's settings allow",
     "use settings that guarantee linearizability",
@@ -23,7 +23,7 @@ pub(crate) const NOT_LINEARIZABLE: WarningKind = warning(
 .told("Not linearizable: ")
 .breaks_safety();
 
-pub(crate) const UNCHECKED: WarningKind = warning(
+pub const UNCHECKED: WarningKind = warning(
     warnings::UNCHECKED,
     "the check gave up, or found nothing that it can verify, so the run is undecided",
     "use more keys, settings that promise linearizability, or reads that are not stale",

@@ -1,10 +1,10 @@
 //! Changes of the leader, and elections that the config itself causes.
 
+use quorumbench_config::spec::Point;
 use quorumbench_protocols::NodeId;
 
 use crate::cluster::{Event, FaultReport, Measured};
 use crate::diagnosis::doubts::{Repetition, WarningKind, warning};
-use crate::spec::Point;
 
 pub(crate) const TIMEOUT_TOO_SHORT: WarningKind = warning("timeout_too_short",
         "by the config, a sync, a turn or a library's slot takes so long that cluster.election_timeout can expire without a fault",

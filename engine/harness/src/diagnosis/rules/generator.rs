@@ -1,14 +1,14 @@
 //! A load generator that could not offer its load.
 
+use quorumbench_config::spec::Point;
+use quorumbench_config::spec::figures::{Figure, percentile_at};
+use quorumbench_config::text::time_text;
 use serde_json::Value as Json;
 
 use super::overload::stops_client;
 use crate::cluster::Measured;
 use crate::diagnosis::doubts::{Repetition, WarningKind, WarningSeverity, warning};
 use crate::diagnosis::warnings;
-use crate::figures::{Figure, percentile_at};
-use crate::spec::Point;
-use crate::text::time_text;
 
 pub(crate) const GENERATOR_LIMITED: WarningKind = warning(
     warnings::GENERATOR_LIMITED,

@@ -2,14 +2,14 @@
 
 use std::time::Duration;
 
+use quorumbench_config::spec::{Key, Point, ProtocolName};
+use quorumbench_config::text::time_text;
+use quorumbench_machines::remote::{HostsReport, LOOSE_NS};
 use quorumbench_transports::quic::QuicOptions;
 
 use crate::cluster::{EventKind, Measured};
 use crate::diagnosis::doubts::{Repetition, WarningKind, WarningSeverity, warning};
-use crate::remote::{HostsReport, LOOSE_NS};
 use crate::results::{NodeHosts, PointWarning};
-use crate::spec::{Key, Point, ProtocolName};
-use crate::text::time_text;
 
 pub(crate) const SHARED_HOSTS: WarningKind =
     warning("shared_hosts", "replicas shared a host, without a network between them", "give each replica a host")
@@ -132,7 +132,7 @@ fn loose_clocks(Repetition { point, measured, is_checked, .. }: &Repetition<'_>)
 
 impl NodeHosts {
     /// Warns if the clocks' error is more than a tenth of a cycle, whose length `key` sets.
-    pub(crate) fn warning(&self, cycle: Duration, key: &Key) -> Option<PointWarning> {
+    pub fn warning(&self, cycle: Duration, key: &Key) -> Option<PointWarning> {
         (u128::from(self.clock_error_ns) > cycle.as_nanos() / 10).then(|| {
             LOOSE_CLOCKS.warn(format!(
                 "the hosts' clocks agree only to within {}, and rounds and times have the same error; \

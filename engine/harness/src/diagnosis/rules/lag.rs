@@ -1,13 +1,13 @@
 //! A replica that lacks many commands at the end of a point, with or without a fault.
 
+use quorumbench_config::sorting::SharedSort;
+use quorumbench_config::spec::settings::byzantine::ByzantineName;
+use quorumbench_config::spec::{FaultKind, Point, ProtocolName, Way};
+use quorumbench_config::text::{bytes_text, thousands};
 use quorumbench_protocols::NodeId;
 
 use crate::cluster::{EventKind, FaultReport, Measured};
 use crate::diagnosis::doubts::{Repetition, WarningKind, WarningSeverity, warning};
-use crate::sorting::SharedSort;
-use crate::spec::settings::byzantine::ByzantineName;
-use crate::spec::{FaultKind, Point, ProtocolName, Way};
-use crate::text::{bytes_text, thousands};
 
 pub(crate) const REPLICA_BEHIND: WarningKind = warning(
     "replica_behind",

@@ -1,11 +1,12 @@
 //! Links that lost frames or connections, and emulated links that differed from their config.
 
+use quorumbench_config::fault_kinds::FaultInfo;
+
 use super::malformed_frames::malformed;
 use crate::diagnosis::doubts::{Repetition, WarningKind, WarningSeverity, warning};
-use crate::fault_kinds::FaultInfo;
 use crate::results::FaultLine;
 
-pub(crate) const DROPPED_FRAMES: WarningKind =
+pub const DROPPED_FRAMES: WarningKind =
     warning("dropped_frames", "frames were dropped because a link was full or down", "without a fault, lower the load")
         .after(cuts_off)
         .raised_by(dropped_frames);
@@ -44,7 +45,7 @@ fn dropped_frames(Repetition { measured, .. }: &Repetition<'_>) -> Option<String
     dropped_text(measured.replicas.counters.dropped_frames + measured.clients.counters.dropped_frames)
 }
 
-pub(crate) fn dropped_text(frames: u64) -> Option<String> {
+pub fn dropped_text(frames: u64) -> Option<String> {
     (frames > 0).then(|| format!("{frames} frames were dropped because a link was full or down"))
 }
 

@@ -1,10 +1,11 @@
 //! Times that say more about the machine than about the protocol.
 
+use quorumbench_config::spec::Wait;
+use quorumbench_config::text::three_digits;
+use quorumbench_machines::host::Interference;
+
 use crate::diagnosis::doubts::{Repetition, WarningKind, WarningSeverity, warning};
 use crate::diagnosis::warnings;
-use crate::host::Interference;
-use crate::spec::Wait;
-use crate::text::three_digits;
 
 pub(crate) const CPU_QUOTA: WarningKind = warning(
     warnings::CPU_QUOTA,

@@ -1,15 +1,15 @@
 //! An open loop that did not sustain its rate, because of the load or for lack of a majority.
 
+use quorumbench_config::spec::Point;
+use quorumbench_config::text::{rate_text, time_text};
 use quorumbench_node::measure::{BIN_NS, Effect};
 
 use crate::cluster::{Measured, VotersUp, voters_up};
 use crate::diagnosis::doubts::{Repetition, WarningKind, WarningSeverity, warning};
 use crate::diagnosis::warnings;
 use crate::results::FaultLine;
-use crate::spec::Point;
-use crate::text::{rate_text, time_text};
 
-pub(crate) const OVERLOADED: WarningKind = warning(
+pub const OVERLOADED: WarningKind = warning(
     warnings::OVERLOADED,
     "the rate was not sustained: a queue kept growing, so latencies depend on the length of the run",
     LESS_LOAD,
@@ -78,7 +78,7 @@ fn overloaded(repetition: &Repetition<'_>) -> Option<String> {
     })
 }
 
-pub(crate) fn overload_text(share: f64) -> String {
+pub fn overload_text(share: f64) -> String {
     format!(
         "only {:.1} % of the offered load completed; the percentiles reflect the length of the run, not the speed of \
          the system",

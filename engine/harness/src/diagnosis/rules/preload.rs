@@ -1,7 +1,8 @@
 //! A store that did not get all keys before the load.
 
+use quorumbench_config::text::thousands;
+
 use crate::diagnosis::doubts::{Repetition, WarningKind, WarningSeverity, warning};
-use crate::text::thousands;
 
 pub(crate) const PARTLY_PRELOADED: WarningKind = warning(
     "partly_preloaded",

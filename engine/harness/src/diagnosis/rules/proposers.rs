@@ -1,9 +1,10 @@
 //! Proposers of basic Paxos that compete.
 
+use quorumbench_config::spec::duration_text;
+use quorumbench_config::text::{thousands, time_text};
+
 use crate::diagnosis::doubts::{Repetition, WarningKind, warning};
 use crate::diagnosis::warnings;
-use crate::spec::duration_text;
-use crate::text::{thousands, time_text};
 
 pub(crate) const LIVELOCK: WarningKind = warning(
     warnings::LIVELOCK,

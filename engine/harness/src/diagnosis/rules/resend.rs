@@ -1,10 +1,10 @@
 //! Downtime that ends only with the clients' timeout.
 
+use quorumbench_config::spec::duration_text;
 use quorumbench_node::measure::Outage;
 
 use crate::cluster::Event;
 use crate::diagnosis::doubts::{Repetition, WarningKind, warning};
-use crate::spec::duration_text;
 
 pub(crate) const RESEND_LIMITED: WarningKind =
     warning("resend_limited", "downtime ended only when clients resent their commands", "lower load.resend")

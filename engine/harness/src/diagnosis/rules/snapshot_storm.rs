@@ -1,9 +1,10 @@
 //! Snapshots that make each other due.
 
+use quorumbench_config::text::{bytes_text, thousands, time_text};
+
 use super::overload::early_overload;
 use crate::cluster::StallCause;
 use crate::diagnosis::doubts::{Repetition, WarningKind, warning};
-use crate::text::{bytes_text, thousands, time_text};
 
 pub(crate) const SNAPSHOT_STORM: WarningKind = warning(
     "snapshot_storm",

@@ -1,9 +1,10 @@
 //! Stalls of nodes.
 
+use quorumbench_config::spec::Point;
+use quorumbench_config::text::{thousands, time_text};
+
 use crate::cluster::{Stall, StallCause};
 use crate::diagnosis::doubts::{Repetition, WarningKind, stall};
-use crate::spec::Point;
-use crate::text::{thousands, time_text};
 
 pub(crate) const MACHINE: WarningKind = stall(
     StallCause::Machine,
@@ -82,8 +83,9 @@ const MAX_UNNAMED_NS: u64 = 20_000_000;
 
 #[cfg(test)]
 mod tests {
+    use quorumbench_config::spec::Spec;
+
     use super::*;
-    use crate::spec::Spec;
 
     #[test]
     fn a_stall_is_named_with_its_length_unless_it_is_short_and_usual() {

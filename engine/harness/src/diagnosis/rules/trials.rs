@@ -1,9 +1,10 @@
 //! Warnings about trials among many nodes on a real transport.
 
+use quorumbench_config::spec::Key;
+
 use super::{links, machine};
 use crate::diagnosis::doubts::{WarningKind, WarningSeverity, warning};
 use crate::results::{PointWarning, Real};
-use crate::spec::Key;
 
 pub(crate) const LATE_ROUNDS: WarningKind =
     warning("late_rounds", "gossip nodes began their rounds more than half a cycle late", "raise gossip.interval")
@@ -20,7 +21,7 @@ pub(crate) const STALLED_HOSTS: WarningKind = warning(
 .told("The machine was disturbed: ");
 
 /// Returns the warnings about the machine and the links.
-pub(crate) fn of_trials(real: &Real) -> Vec<PointWarning> {
+pub fn of_trials(real: &Real) -> Vec<PointWarning> {
     let coarse = real.link.as_ref().and_then(|link| links::coarse_text(link.shortest_ns, link.late_ns.p99));
     let texts = [
         (&machine::BUSY_MACHINE, real.interference.and_then(machine::busy_text)),
@@ -33,7 +34,7 @@ pub(crate) fn of_trials(real: &Real) -> Vec<PointWarning> {
 }
 
 /// Warns if nodes did not keep to the cycle that the key `interval` sets.
-pub(crate) fn missed_cycles(real: &Real, interval: &Key) -> Option<PointWarning> {
+pub fn missed_cycles(real: &Real, interval: &Key) -> Option<PointWarning> {
     let interval = interval.full();
     if real.late_turns > 0 {
         let percent = real.late_turns as f64 / real.turns.max(1) as f64 * 100.0;

@@ -1,7 +1,8 @@
 //! Commands that never got a response.
 
+use quorumbench_config::text::thousands;
+
 use crate::diagnosis::doubts::{ERRORS, HAD_ERRORS, Repetition, WarningKind, WarningSeverity, warning};
-use crate::text::thousands;
 
 pub(crate) const UNANSWERED: WarningKind = warning(
     "unanswered",

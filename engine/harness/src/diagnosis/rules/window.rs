@@ -1,9 +1,10 @@
 //! A window that is too small for the distances between replicas.
 
+use quorumbench_config::spec::Point;
+use quorumbench_config::text::thousands;
+
 use crate::cluster::{EventKind, Measured};
 use crate::diagnosis::doubts::{Repetition, WarningKind, warning};
-use crate::spec::Point;
-use crate::text::thousands;
 
 pub(crate) const WINDOW_LIMITED: WarningKind = warning(
     "window_limited",

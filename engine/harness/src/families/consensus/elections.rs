@@ -1,5 +1,6 @@
 //! The count of a point's elections, and where they have left the leaders.
 
+use quorumbench_config::spec::Point;
 use schemars::{JsonSchema, SchemaGenerator};
 use serde::Serialize;
 use serde_json::json;
@@ -7,7 +8,6 @@ use serde_json::json;
 use crate::cluster::{EventKind, Measured};
 use crate::diagnosis::doubts::{Repetition, WarningKind, warning};
 use crate::family::{Findings, LinePart};
-use crate::spec::Point;
 
 pub(super) const PART: LinePart = LinePart {
     key: "elections",

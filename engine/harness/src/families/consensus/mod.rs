@@ -4,16 +4,16 @@
 mod elections;
 mod routing;
 
+use quorumbench_config::bundled::configs;
+use quorumbench_config::spec::ProtocolName;
 use quorumbench_protocols::baselines::{Echo, Star};
 use quorumbench_protocols::multipaxos::MultiPaxos;
 use quorumbench_protocols::paxos::Paxos;
 use quorumbench_protocols::raft::Raft;
 use quorumbench_protocols::zab::Zab;
 
-use crate::bundled::configs;
 use crate::cluster::Builder;
 use crate::family::Family;
-use crate::spec::ProtocolName;
 
 pub static FAMILY: Family = Family {
     builders: &[

@@ -1,5 +1,6 @@
 //! The results and warnings of points with regions or relays.
 
+use quorumbench_config::spec::Point;
 use schemars::{JsonSchema, SchemaGenerator};
 use serde::Serialize;
 use serde_json::json;
@@ -8,7 +9,6 @@ use crate::cluster::reports::peer_traffic::PeerTraffic;
 use crate::cluster::{FaultReport, Measured, has_election};
 use crate::diagnosis::doubts::{Repetition, WarningKind, WarningSeverity, warning};
 use crate::family::{Findings, LinePart};
-use crate::spec::Point;
 
 pub(super) const PART: LinePart = LinePart {
     key: "routing",

@@ -2,11 +2,11 @@
 
 mod warnings;
 
+use quorumbench_config::bundled::configs;
+use quorumbench_config::spec::{OwnSetting, ProtocolInfo, SettingForm};
 use quorumbench_protocols::CommitNotice;
 
-use crate::bundled::configs;
 use crate::family::Family;
-use crate::spec::{OwnSetting, ProtocolInfo, SettingForm};
 
 pub static FAMILY: Family = Family {
     protocols: &[&RAFT_RS, &OMNIPAXOS, &OPENRAFT],
@@ -37,7 +37,7 @@ macro_rules! library {
         #[cfg(not(feature = $name))]
         let info = ProtocolInfo {
             features: quorumbench_protocols::Feature::ALL,
-            ..ProtocolInfo::new($name, $purpose, crate::spec::Role::Led)
+            ..ProtocolInfo::new($name, $purpose, quorumbench_config::spec::Role::Led)
         };
         ProtocolInfo { is_guest: true, ..info }
     }};

@@ -2,8 +2,9 @@
 
 use std::time::Duration;
 
+use quorumbench_config::spec::{Point, duration_text};
+
 use crate::diagnosis::doubts::{WarningKind, WarningSeverity, warning};
-use crate::spec::{Point, duration_text};
 
 pub(super) const WARNING_KINDS: &[WarningKind] = &[warning(
     "late_heartbeats",

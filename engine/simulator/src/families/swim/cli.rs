@@ -4,9 +4,9 @@ use std::io::{self, IsTerminal};
 use std::process::ExitCode;
 use std::time::Instant;
 
-use quorumbench_harness::text::console::{exit, fail};
-use quorumbench_harness::text::terminal::{line_width, wrap};
-use quorumbench_harness::text::{program, thousands};
+use quorumbench_config::text::console::{exit, fail};
+use quorumbench_config::text::terminal::{line_width, wrap};
+use quorumbench_config::text::{program, thousands};
 use quorumbench_protocols::mutant::Switch;
 
 use super::properties;

@@ -8,8 +8,10 @@
 //! | all members agree again | with `rejoin` and exchanges of lists, all have each other and the newcomers in their lists after a split | |
 //! | correct nodes are well-formed | no node refuses a frame of another | |
 
-use quorumbench_harness::simulated::{Observed, Scenario, Survivor, trial};
-use quorumbench_harness::spec::Spec;
+use quorumbench_config::spec::Spec;
+use quorumbench_gossip::swim::observed::{Observed, Survivor};
+use quorumbench_gossip::swim::scenario::Scenario;
+use quorumbench_gossip::swim::virtual_time::trial;
 use quorumbench_protocols::mutant::Switch;
 use quorumbench_protocols::{Nanos, Prng};
 

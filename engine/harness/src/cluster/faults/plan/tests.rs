@@ -2,11 +2,11 @@
 
 use std::time::Duration;
 
+use quorumbench_config::spec::FaultKind::{Kill, Partition, Pause};
+use quorumbench_config::spec::Spec;
 use quorumbench_transports::Clock;
 
 use super::*;
-use crate::spec::FaultKind::{Kill, Partition, Pause};
-use crate::spec::Spec;
 
 /// Three replicas that record their orders. The first one leads.
 struct Told {

@@ -221,8 +221,9 @@ fn least(shares: &[Share]) -> (usize, Lsn) {
 
 #[cfg(test)]
 mod tests {
-    use super::*;
     use quorumbench_protocols::{Head, Payload};
+
+    use super::*;
 
     const SLOT: u8 = 1;
     const SNAPSHOT: u8 = 2;

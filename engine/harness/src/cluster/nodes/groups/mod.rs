@@ -65,7 +65,7 @@ impl<P: Protocol, M: Machine> Groups<P, M> {
     }
 
     /// Sets the groups of the nodes, in ascending order. Otherwise they count from 0.
-    pub(crate) fn numbered(self, groups: &[u16]) -> Self {
+    pub fn numbered(self, groups: &[u16]) -> Self {
         let last = groups.last().copied().unwrap_or_default();
         Self { indices: (0..=last).map(|group| groups.binary_search(&group).ok()).collect(), ..self }
     }
@@ -303,9 +303,8 @@ impl<P: Protocol + Send, M: Machine> Replica for Groups<P, M> {
 #[cfg(test)]
 #[expect(clippy::disallowed_types, reason = "small protocols to test with")]
 mod tests {
-    use super::*;
-    use crate::spec::SnapshotBasis;
     use bytes::BytesMut;
+    use quorumbench_config::spec::SnapshotBasis;
     use quorumbench_node::load::batch::{BatchHead, Writer};
     use quorumbench_node::load::request::Request;
     use quorumbench_node::replica::machine::Null;
@@ -313,6 +312,8 @@ mod tests {
     use quorumbench_protocols::baselines::Echo;
     use quorumbench_protocols::raft::Raft;
     use quorumbench_protocols::{Config, Head, Payload};
+
+    use super::*;
 
     fn config(group: u16) -> Config {
         Config { group, ..Config::new(NodeId(0), 1) }

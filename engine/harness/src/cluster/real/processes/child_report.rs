@@ -7,6 +7,9 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use bytes::BytesMut;
 use parking_lot::Mutex;
+use quorumbench_config::spec::Point;
+use quorumbench_machines::process::channel::Inlet;
+use quorumbench_machines::remote::HeldMessages;
 use quorumbench_node::load::command::DrawnCommand;
 use quorumbench_node::measure::live::Slot;
 
@@ -16,9 +19,6 @@ use crate::cluster::nodes::setup::NodeSetup;
 use crate::cluster::reports::control::Control;
 use crate::cluster::reports::node_report::NodeReport;
 use crate::cluster::reports::orders::{AppliedSlots, ReplicaStatus};
-use crate::process::channel::Inlet;
-use crate::remote::HeldMessages;
-use crate::spec::Point;
 
 /// State of a child during the run, as it last reported.
 #[derive(Debug, Default)]
@@ -142,13 +142,13 @@ impl ChildReport {
 
 #[cfg(test)]
 mod tests {
+    use quorumbench_config::spec::Spec;
+    use quorumbench_node::replica::node::NodeStats;
     use quorumbench_transports::{Clock, Counters};
 
     use super::*;
     use crate::cluster::reports::orders::PartialStats;
     use crate::cluster::{RecordOptions, Usage};
-    use crate::spec::Spec;
-    use quorumbench_node::replica::node::NodeStats;
 
     /// Returns a report in which each figure follows from `much`.
     fn report(much: u64, groups_led: [u32; 2]) -> NodeReport {

@@ -4,6 +4,9 @@ use std::borrow::Cow;
 use std::io;
 use std::net::SocketAddr;
 
+use quorumbench_config::spec::Point;
+use quorumbench_machines::process::channel::Outlet;
+use quorumbench_machines::process::error::DriveError;
 use quorumbench_node::load::command::DrawnCommand;
 use quorumbench_node::measure::Past;
 use quorumbench_node::measure::live::Snapshot;
@@ -16,9 +19,6 @@ use crate::cluster::real::endpoint::EndpointConfig;
 use crate::cluster::reports::control::{Begun, Conductor, Notice};
 use crate::cluster::reports::node_report::NodeReport;
 use crate::cluster::reports::orders::{Order, PartialStats, ReplicaStatus};
-use crate::process::channel::Outlet;
-use crate::process::error::DriveError;
-use crate::spec::Point;
 
 /// A message to a node, in this order.
 #[derive(Debug, Serialize, Deserialize)]
@@ -87,7 +87,7 @@ pub(super) enum ToConductor<'a> {
 
 /// Reason why a node failed.
 #[derive(Debug, Serialize, Deserialize)]
-pub(crate) enum Failure {
+pub enum Failure {
     Transport { text: String, os_error: Option<i32> },
     Panicked,
 }
@@ -121,7 +121,7 @@ impl From<io::Error> for Failure {
 
 impl Failure {
     /// Returns the error that `node` would have caused as a thread.
-    pub(crate) fn of(self, node: String) -> DriveError {
+    pub fn of(self, node: String) -> DriveError {
         match self {
             Self::Panicked => DriveError::Panicked { node },
             Self::Transport { os_error: Some(code), .. } => {

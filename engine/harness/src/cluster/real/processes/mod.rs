@@ -20,6 +20,14 @@ use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
 use std::{io, mem};
 
+use quorumbench_config::spec::{FaultKind, Placement, Point};
+use quorumbench_config::threading::spawn_named;
+use quorumbench_machines::packets::{LinkLoss, Network};
+use quorumbench_machines::process::channel::{Inlet, Outlet};
+use quorumbench_machines::process::child;
+use quorumbench_machines::process::error::DriveError;
+use quorumbench_machines::process::ports::ReservedPort;
+use quorumbench_machines::remote::{HeldMessages, PointHosts, Stamp};
 use quorumbench_protocols::NodeId;
 use rustix::process::Signal;
 
@@ -34,14 +42,6 @@ use crate::cluster::reports::control::{Begun, Control, Notice};
 use crate::cluster::reports::event::EventKind;
 use crate::cluster::reports::node_report::NodeReport;
 use crate::cluster::reports::orders::{Order, ReplicaStatus};
-use crate::packets::{LinkLoss, Network};
-use crate::process::channel::{Inlet, Outlet};
-use crate::process::child;
-use crate::process::error::DriveError;
-use crate::process::ports::ReservedPort;
-use crate::remote::{HeldMessages, PointHosts, Stamp};
-use crate::spec::{FaultKind, Placement, Point};
-use crate::threading::spawn_named;
 
 mod child_report;
 mod message;
@@ -49,10 +49,10 @@ mod node;
 mod process;
 
 use child_report::{ChildReport, Shown};
-pub(crate) use message::Failure as NodeFailure;
+pub use message::Failure as NodeFailure;
 use message::{Assignment, ToNode};
 pub use node::node;
-pub(crate) use process::Process;
+pub use process::Process;
 
 /// A cluster with its clients, one process for each node.
 #[derive(Debug)]

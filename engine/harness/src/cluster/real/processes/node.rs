@@ -5,6 +5,13 @@ use std::sync::Arc;
 use std::time::Duration;
 use std::{io, mem, process, thread};
 
+use quorumbench_config::spec::Placement;
+use quorumbench_config::text::console::exit;
+use quorumbench_config::threading::spawn_named;
+use quorumbench_machines::host;
+use quorumbench_machines::process::channel::{Inlet, Outlet};
+use quorumbench_machines::process::child::{self, ChildError};
+use quorumbench_machines::process::ports;
 use quorumbench_transports::Clock;
 
 use super::message::{Assignment, Failure, ToConductor, ToNode, send_applied, send_pieces};
@@ -16,13 +23,6 @@ use crate::cluster::reports::control::Control;
 use crate::cluster::reports::meter::Meter;
 use crate::cluster::reports::node_report::NodeReport;
 use crate::cluster::reports::orders::{ReplicaStatus, Shared, StatsSlot};
-use crate::host;
-use crate::process::channel::{Inlet, Outlet};
-use crate::process::child::{self, ChildError};
-use crate::process::ports;
-use crate::spec::Placement;
-use crate::text::console::exit;
-use crate::threading::spawn_named;
 
 /// Runs the node that the run at the other end of standard input assigns.
 ///
@@ -56,7 +56,7 @@ fn serve(assignment: Assignment<'_>, outlet: &Outlet, mut inlet: Inlet) -> Resul
     let mut control = Control::remote(clock, outlet.clone());
     control.live = setup.record.live.then(Arc::default);
     // All replicas have their keys and their logs before any joins, or the quickest would begin an election.
-    let takes_long = point.preloads() || point.storage.durability != crate::spec::Durability::None;
+    let takes_long = point.preloads() || point.storage.durability != quorumbench_config::spec::Durability::None;
     let is_early = setup.is_replica(&point) && incarnations.count == 0 && takes_long;
     let early =
         is_early.then(|| ReplicaWithLog::make(setup, &point, config.run, &incarnations, &control)).transpose()?;

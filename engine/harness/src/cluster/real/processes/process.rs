@@ -4,15 +4,14 @@ use std::io;
 use std::os::unix::net::UnixStream;
 use std::process::{Child, ExitStatus};
 
+use quorumbench_machines::host;
+use quorumbench_machines::process::child;
+use quorumbench_machines::remote::{PointHosts, RemoteChild};
 use rustix::process::{Pid, Signal, kill_process};
-
-use crate::host;
-use crate::process::child;
-use crate::remote::{PointHosts, RemoteChild};
 
 /// A node's process, on this machine or on another host.
 #[derive(Debug)]
-pub(crate) enum Process {
+pub enum Process {
     /// A child of this process.
     Here(Child),
     /// A child of an agent on another host.
@@ -21,7 +20,7 @@ pub(crate) enum Process {
 
 impl Process {
     /// Starts the process of node `index`, on this machine or on its host. Returns it with the socket to it.
-    pub(crate) fn start(subcommand: &str, index: usize, hosts: Option<&PointHosts>) -> io::Result<(Self, UnixStream)> {
+    pub fn start(subcommand: &str, index: usize, hosts: Option<&PointHosts>) -> io::Result<(Self, UnixStream)> {
         match hosts {
             None => child::start(subcommand).map(|(process, stream)| (Self::Here(process), stream)),
             Some(hosts) => hosts.start(subcommand, index).map(|(process, stream)| (Self::Remote(process), stream)),
@@ -29,7 +28,7 @@ impl Process {
     }
 
     /// Returns the process id on its machine.
-    pub(crate) fn id(&self) -> u32 {
+    pub fn id(&self) -> u32 {
         match self {
             Self::Here(process) => process.id(),
             Self::Remote(process) => process.id(),
@@ -52,7 +51,7 @@ impl Process {
     }
 
     /// Kills the process and waits for its end. Returns its peak memory in bytes.
-    pub(crate) fn kill(&mut self) -> u64 {
+    pub fn kill(&mut self) -> u64 {
         match self {
             Self::Here(process) => {
                 let peak_rss_bytes = host::peak_rss_bytes_of(process.id());
@@ -68,7 +67,7 @@ impl Process {
     }
 
     /// Waits for the end of the process.
-    pub(crate) fn wait(&mut self) -> io::Result<ExitStatus> {
+    pub fn wait(&mut self) -> io::Result<ExitStatus> {
         match self {
             Self::Here(process) => process.wait(),
             Self::Remote(process) => process.wait().map(|(status, _)| status),

@@ -11,15 +11,15 @@
 //! If sync times vary widely and the network has queues too, the disks' part may include some of those queues, up to
 //! the disks' mean wait. The commit of the slowest 1 % is not divided.
 
+use quorumbench_config::sorting::SharedSort;
+use quorumbench_config::spec::Point;
+use quorumbench_config::spec::keys::BLOCKING;
 use quorumbench_node::replica::node::SyncWait;
 use quorumbench_protocols::Prng;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::cluster::reports::node_report::NodeReport;
-use crate::sorting::SharedSort;
-use crate::spec::Point;
-use crate::spec::keys::BLOCKING;
 
 /// The parts of the mean commit, which add up to it.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]

@@ -1,0 +1,26 @@
+//! `[[faults]]`: faults injected into the cluster during the measurement.
+
+use super::settings::point::Point;
+use crate::fault_kinds::Fault;
+
+mod axes;
+mod check;
+mod members;
+mod network;
+mod nodes;
+mod setting;
+mod shards;
+mod systems;
+
+pub use axes::fault_values;
+pub(super) use axes::{assume_targets, axis_named, key_named, set, varied};
+pub(super) use check::lay;
+pub use members::fewest_voters;
+pub(super) use setting::LIST;
+
+impl Point {
+    /// The faults injected at this point, one entry per occurrence, in the order of the config.
+    pub fn faults(&self) -> &[Fault] {
+        &self.faults
+    }
+}

@@ -1,0 +1,263 @@
+//! The table of figures. It defines each figure's name, meaning, unit and place in a stored line once. Answers, tables, charts,
+//! comparisons, exports and SLOs all read it, so that a new figure is one row.
+
+use std::fmt::Write as _;
+use std::sync::LazyLock;
+
+use serde_json::{Value as Json, json};
+
+use crate::installed::Installed;
+use crate::text::table_cell;
+
+mod commands;
+mod counters;
+mod figure;
+mod kind;
+mod operations;
+pub(crate) mod percentiles;
+mod quantiles;
+
+pub use commands::POINT_SCHEMA;
+pub use commands::{COMMANDS, FAMILY_TABLES};
+pub use counters::counter_name;
+pub use figure::ON_REQUEST;
+pub use figure::{Combine, IN_REPORTS, Scale, less, more};
+pub use figure::{Figure, Unit};
+pub use kind::{Curve, Growth};
+pub use kind::{Needs, Requirement, ResultKind, Table, TradeOff};
+pub use quantiles::percentile_at;
+
+/// The kinds of results that families have of their own.
+pub static FAMILY_KINDS: Installed<&ResultKind> = Installed::empty();
+/// All kinds of results, in the order of their tables.
+pub static RESULT_KINDS: LazyLock<Vec<&ResultKind>> = LazyLock::new(|| [&[&*COMMANDS], &*FAMILY_KINDS].concat());
+
+/// The field's words for figures, with their own names.
+const ALIASES: [(&str, &str); 4] = [
+    ("downtime", "no-service"),
+    ("small-downtime", "small-no-service"),
+    ("byzantine-share", "liar-share"),
+    ("messages-per-update", "letters-per-update"),
+];
+
+impl ResultKind {
+    /// Returns the kind of a result line.
+    pub fn of(line: &Json) -> &'static Self {
+        RESULT_KINDS.iter().copied().find(|kind| line.get(kind.key).is_some()).unwrap_or(&COMMANDS)
+    }
+
+    /// Returns whether lines of this kind can have a figure. Those of regions and counters are in no table.
+    pub fn has(&self, figure: Figure) -> bool {
+        let is_open = figure.region().is_some() || figure.is_of_counter();
+        let listed = figure.listed();
+        is_open && self.key == COMMANDS.key || self.figures().any(|each| each == listed)
+    }
+}
+
+impl Figure {
+    /// Returns the figure with this name, or with this head of a column. Letter case is free, and `_` counts as `-`.
+    /// `p99@tokyo` is that of the clients in one region, and `count.NAME` that of a protocol's own counter. Latencies
+    /// have any percentile, such as `p95`.
+    pub fn named(name: &str) -> Option<Self> {
+        if let Some((name, region)) = name.split_once('@') {
+            return Self::named(name)?.in_region(region.trim());
+        }
+        let name = name.trim().to_lowercase().replace(['_', ' '], "-");
+        let name = ALIASES.iter().find(|(alias, _)| *alias == name).map_or(name.as_str(), |(_, own)| own);
+        Self::all()
+            .find(|figure| figure.name == name || name.contains('/') && figure.title() == name)
+            .or_else(|| Self::of_counter(name))
+            .or_else(|| Self::of_percentile(name))
+    }
+
+    /// Returns the figure with a name that the program itself has written.
+    pub fn known(name: &str) -> Self {
+        Self::all()
+            .find(|figure| figure.name == name)
+            .or_else(|| Self::named(name))
+            .unwrap_or_else(|| panic!("{name} is no metric"))
+    }
+
+    /// Returns the name that readers see: the field's word if there is one, and otherwise the stored name.
+    pub fn label(self) -> &'static str {
+        ALIASES.iter().find(|(_, own)| *own == self.name).map_or(self.name, |(alias, _)| *alias)
+    }
+
+    /// Returns every figure. A result line has those of one kind.
+    pub fn all() -> impl Iterator<Item = Self> {
+        RESULT_KINDS.iter().copied().flat_map(ResultKind::figures).filter(|figure| !figure.is_repeated)
+    }
+
+    /// Returns the figures, with the instructions of each role after those of all: a change in one role is small in the sum.
+    pub fn with_roles(figures: &[Self]) -> Vec<Self> {
+        let mut all = figures.to_vec();
+        if figures.contains(&Self::known("instructions")) {
+            all.extend(Self::all().filter(|figure| figure.is_counted() && !figures.contains(figure)));
+        }
+        all
+    }
+
+    /// Returns the needs of each table with this figure. A point must meet one of them.
+    pub fn needs(self) -> Vec<Needs> {
+        if self.region().is_some() {
+            return vec![Needs::Regions];
+        } else if self.is_of_counter() {
+            return vec![Needs::Commands];
+        }
+        let tables = RESULT_KINDS.iter().copied().flat_map(|kind| kind.tables);
+        let listed = self.listed();
+        tables.filter(|table| table.figures.contains(&listed)).map(|table| table.needs).collect()
+    }
+}
+
+/// Returns the reason if a line has no valid result.
+pub fn void(line: &Json) -> Option<&'static str> {
+    (ResultKind::of(line).void)(line)
+}
+
+/// Describes the figures that any of these lines has, for a manifest.
+pub fn described_figures(lines: &[Json]) -> Json {
+    let describe = |figure: Figure| {
+        json!({
+            "name": figure.name,
+            "definition": figure.definition,
+            "places": figure.places().collect::<Vec<_>>(),
+            "unit": figure.scale.name(),
+            "better": if figure.more_is_better { "more" } else { "less" },
+            "repetitions": figure.combine.name(),
+        })
+    };
+    let measured = Figure::all().filter(|figure| lines.iter().any(|line| figure.of(line).is_some()));
+    measured.chain(Figure::of_counters(lines)).map(describe).collect()
+}
+
+/// Lists all figures with their definitions, for `quorumbench list metrics`.
+pub fn list() -> String {
+    let width = Figure::all().map(|figure| figure.label().len()).max().unwrap_or_default() + 1;
+    let mut text = String::new();
+    let tables: Vec<&Table> = RESULT_KINDS.iter().copied().flat_map(|kind| kind.tables).collect();
+    for alike in tables.chunk_by(|a, b| a.needs == b.needs) {
+        let _ = writeln!(text, "With {}:", alike[0].needs.text());
+        for figure in alike.iter().flat_map(|table| table.figures) {
+            let name = format!("{}{}", figure.label(), if figure.by_default { "*" } else { "" });
+            let better = if figure.more_is_better { "; more is better" } else { "" };
+            let combine = Some(figure.combine).filter(|&combine| combine != Combine::Median);
+            let combine =
+                combine.map(|combine| format!("; the {} over repetitions", combine.name())).unwrap_or_default();
+            let _ = writeln!(text, "  {name:width$}  {}{better}{combine}", figure.definition);
+        }
+        text.push('\n');
+    }
+    text + "* is compared by default. With several faults, the worst one counts.\nRepetitions are combined by their \
+            median; answers use the trimmed geometric mean if there are ten or more.\n"
+        + PERCENTILES
+        + &aliases()
+}
+
+fn aliases() -> String {
+    format!(
+        "Other names, which JSON and exports use: {}.",
+        ALIASES.map(|(alias, own)| format!("`{own}` for `{alias}`")).join(", ")
+    )
+}
+
+/// Returns the reference of figures as a page in Markdown.
+pub fn page() -> String {
+    let mut text = format!("{INTRODUCTION}\n{PERCENTILES}\n{}\n", aliases());
+    let tables: Vec<&Table> = RESULT_KINDS.iter().copied().flat_map(|kind| kind.tables).collect();
+    for alike in tables.chunk_by(|a, b| a.needs == b.needs) {
+        let _ = writeln!(text, "\n## With {}\n", alike[0].needs.text());
+        let _ = writeln!(
+            text,
+            "| metric | definition | unit | better | repetitions | stored at |\n|---|---|---|---|---|---|"
+        );
+        for figure in alike.iter().flat_map(|table| table.figures) {
+            let name = figure.label();
+            let place = figure.places().collect::<Vec<_>>().join("` or `");
+            let mark = if figure.by_default { " \\*" } else { "" };
+            let better = if figure.more_is_better { "more" } else { "less" };
+            let (definition, unit, combine) =
+                (table_cell(figure.definition), figure.scale.name(), figure.combine.name());
+            let needs = if figure.option.is_empty() { String::new() } else { format!("; needs {}", figure.option) };
+            let _ =
+                writeln!(text, "| `{name}`{mark} | {definition}{needs} | {unit} | {better} | {combine} | `{place}` |");
+        }
+    }
+    text
+}
+
+const INTRODUCTION: &str = "\
+# Metrics
+
+`quorumbench list metrics --markdown` prints this page.
+
+A metric has the same name in [questions, SLOs and comparisons](../measure/answers.md#metrics). Those with \\* are compared by
+default. The unit is that of exports; a metric without a unit is a count. *Repetitions* says how the values of
+repetitions are combined. The last column is the place in a line of `points.jsonl`, where `*` is a fault; with several
+faults, the worst one counts. Of two places, the larger value counts.
+With clients in several [regions](../measure/regions.md), a latency or `errors` of one region is
+named as in `p99@tokyo`. A [protocol's own counter](../systems/own-protocol.md#counters) gives `count.NAME`, its increase in the
+window over all replicas, and `per-command.NAME`.
+";
+
+const PERCENTILES: &str = "\
+A latency has any percentile above 0 and below 100, computed from its stored histogram: `p95`, `p99.5`, `read-p75`, \
+`p95@tokyo`, `worst-region-p95` or `log-write-p95`. Older runs have no histograms of regions.
+";
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeSet;
+
+    use super::*;
+
+    #[test]
+    fn names_definitions_and_places_are_unique() {
+        for of in [|figure: Figure| figure.name, |figure: Figure| figure.definition, |figure: Figure| figure.place] {
+            assert_eq!(Figure::all().map(of).collect::<BTreeSet<_>>().len(), Figure::all().count());
+        }
+    }
+
+    #[test]
+    fn kinds_name_their_own_figures() {
+        for kind in RESULT_KINDS.iter() {
+            for name in kind.main.iter().chain(kind.progress).chain([&kind.goal, &kind.delay]) {
+                assert!(kind.figures().any(|figure| figure.name == *name), "{name}");
+            }
+        }
+    }
+
+    #[test]
+    fn the_head_of_a_column_names_its_figure() {
+        assert!(Figure::all().all(|figure| Figure::named(&figure.title()) == Some(figure)));
+        assert_eq!([Figure::named("No_Service"), Figure::named("nonsense")], [Some(Figure::known("no-service")), None]);
+    }
+
+    #[test]
+    fn readers_see_the_usual_name_first() {
+        let downtime = Figure::known("no-service");
+        assert_eq!([downtime.name, downtime.label(), Figure::known("p99").label()], ["no-service", "downtime", "p99"]);
+        assert_eq!([downtime.title(), downtime.as_absent()], ["downtime", "downtime"]);
+        assert!(list().contains("\n  downtime* ") && page().contains("\n| `downtime` "));
+        assert!(aliases().contains("`no-service` for `downtime`"));
+    }
+
+    #[test]
+    fn values_are_found_and_readable() {
+        let line = json!({"completed_per_s": 1_234_567.0, "response_ns": {"p99": 98_765}});
+        let text = |name| Figure::named(name).and_then(|figure| Some(figure.text(figure.of(&line)?)));
+        assert_eq!(text("throughput").as_deref(), Some("1,230,000 /s"));
+        assert_eq!(text("p99").as_deref(), Some("98.8 us"));
+        assert_eq!(text("p50"), None);
+    }
+
+    #[test]
+    fn the_worst_fault_counts_and_losses_add_up() {
+        let line = json!({
+            "faults": [{"gap_ns": 5, "lost": 2, "throughput_back_ns": 0}, {"gap_ns": 7, "lost": 3, "throughput_back_ns": null}],
+            "effects": [{"outage": {"length_ns": 9}}, {"outage": null}],
+        });
+        let value = |name| Figure::known(name).rank_value(&line);
+        assert_eq!(["no-service", "lost", "throughput-back"].map(value), [Some(9.0), Some(5.0), Some(f64::INFINITY)]);
+    }
+}

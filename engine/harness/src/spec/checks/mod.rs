@@ -1,8 +1,0 @@
-//! Checks of combinations of settings: those that are refused, and those that have no effect.
-
-pub(super) mod caps;
-pub(crate) mod conflict;
-pub(super) mod ignored;
-pub(super) mod names;
-pub(super) mod netem;
-pub(super) mod timeout;

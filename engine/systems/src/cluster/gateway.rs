@@ -1,0 +1,530 @@
+//! The transport of a client of a system: it turns the client's frames into requests, and replies into frames.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::io::{self, ErrorKind};
+use std::ops::RangeInclusive;
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+use quorumbench_harness::cluster::reports::system::{RecordedOperation, RequestCounts, hash_of};
+use quorumbench_node::load::preload::Preload;
+use quorumbench_protocols::{Frame, Head, Nanos, NodeId, Payload, Recipients, Transmit};
+use quorumbench_transports::sleep::Sleep;
+use quorumbench_transports::storage::{FileWrite, FileWritten};
+use quorumbench_transports::{Clock, ConnectionChange, ConnectionStats, Counters, Transport};
+use rustc_hash::{FxHashMap, FxHashSet};
+
+use super::service::{Service, is_disconnect};
+use crate::adapter::connection::{MemberConnection, wait};
+use crate::adapter::values::fill_with_letters;
+use crate::adapter::{SystemReply, SystemRequest};
+
+mod balancer;
+mod errors;
+mod meter;
+mod replies;
+mod routes;
+mod witness;
+
+use balancer::Balancer;
+use errors::Retries;
+use meter::{MemberMeter, MemberStream};
+use witness::Witness;
+
+/// A client's connections to all members.
+pub(super) struct Gateway {
+    service: Arc<Service>,
+    client: NodeId,
+    clock: Clock,
+    /// A link to each member; then, if the run is checked and has faults, a second one to each for the witness reads.
+    links: Vec<MemberLink>,
+    /// `None` if the client chooses the members.
+    balancer: Option<Balancer<WaitingBatch>>,
+    meter: MemberMeter,
+    /// The time at which the client first sent each batch that is not settled, if the point has watchers.
+    first_sent: Option<BTreeMap<u64, Nanos>>,
+    /// Frames for the client.
+    frames: Vec<Frame>,
+    changes: Vec<ConnectionChange>,
+    /// `None` unless the run is checked or has watchers.
+    history: Option<Vec<RecordedOperation>>,
+    /// `None` unless the run is checked, and injects faults.
+    witness: Option<Witness>,
+    retries: Retries,
+    /// The time of the quickest write and of the quickest read so far.
+    quickest_ns: [Option<u64>; 2],
+    /// The batch about which the client last asked for the leader, and the time at which it first did so.
+    probed: (u64, Nanos),
+    /// The keys that every read must find are those below this one.
+    preloaded_keys: u64,
+    /// The lengths of the load's values.
+    value_bytes: RangeInclusive<usize>,
+    /// The keys that the client has inserted, if the system needs to create them.
+    inserted: FxHashSet<u64>,
+    next_id: u64,
+    /// Buffers for the path of a key, and for its value.
+    path: String,
+    value: Vec<u8>,
+    counters: Counters,
+    counts: RequestCounts,
+    /// For each link, the writes that were left at its silent member, which has not been back since.
+    abandoned: Vec<u64>,
+}
+
+/// A connection that is opened again and again, with its open requests.
+#[derive(Default)]
+struct MemberLink {
+    member: usize,
+    connection: Option<MemberConnection>,
+    is_up: bool,
+    /// True if the connection has requests that need a turn.
+    is_due: bool,
+    dialled_at: Nanos,
+    /// The last time of a dial, a failure or a request.
+    used_at: Nanos,
+    /// The time since which the member has sent nothing, although requests are open.
+    silent_since: Nanos,
+    /// The time of the first error since the dial, or since the last write that succeeded.
+    failing_since: Option<Nanos>,
+    open: FxHashMap<u64, OpenRequest>,
+    /// Batches that wait because the guard allows no further request, oldest first.
+    waiting: VecDeque<WaitingBatch>,
+    /// The sequences of open and waiting batches, each with the number of elections before it was sent.
+    batches: FxHashMap<u64, u64>,
+}
+
+struct WaitingBatch {
+    sequence: u64,
+    /// The number of elections before the client sent it.
+    elections: u64,
+    head: Head,
+    body: Payload,
+}
+
+struct OpenRequest {
+    purpose: RequestPurpose,
+    key: u64,
+    sent_at: Nanos,
+    /// The write that waits for this read of its key.
+    then: Option<(Head, Payload)>,
+    /// `None` for a stale read, which no check covers.
+    operation: Option<RecordedOperation>,
+    /// Estimated growth of the database.
+    bytes: u64,
+}
+
+/// Effect of a request on its key.
+#[derive(Clone, Copy)]
+enum Access<'a> {
+    Get,
+    StaleGet,
+    /// Writes a value, if the key has this version or in any case.
+    Put(&'a [u8], Option<u64>),
+}
+
+#[derive(Clone, Copy)]
+enum RequestPurpose {
+    /// The command of the client's batch with this sequence.
+    Batch(u64, MemberStream),
+    /// The client's question whether the member lives.
+    Ping,
+    /// A read of the gateway's own.
+    Own,
+}
+
+impl Gateway {
+    pub(super) fn new(service: Arc<Service>, client: NodeId, seed: u64, is_checked: bool, has_faults: bool) -> Self {
+        let members = service.addresses.len();
+        let has_witnesses = is_checked && has_faults && !service.point.is_attached();
+        let link_count = if has_witnesses { 2 * members } else { members };
+        let links = (0..members).cycle().take(link_count);
+        Self {
+            client,
+            clock: service.control.clock(),
+            links: links.map(|member| MemberLink { member, ..MemberLink::default() }).collect(),
+            balancer: Balancer::new(service.point.routing(), members, seed),
+            meter: MemberMeter::new(members),
+            first_sent: (service.point.watchers() > 0).then(BTreeMap::new),
+            frames: Vec::new(),
+            changes: Vec::new(),
+            history: (is_checked || service.point.watchers() > 0).then(Vec::new),
+            witness: has_witnesses.then(|| Witness::new(service.entry().1)),
+            retries: Retries::default(),
+            quickest_ns: [None; 2],
+            probed: (u64::MAX, Nanos::ZERO),
+            preloaded_keys: if service.point.payloads().smallest() > 0 { service.point.preloaded_keys() } else { 0 },
+            value_bytes: service.point.payloads().smallest()..=service.point.payloads().largest(),
+            inserted: FxHashSet::default(),
+            next_id: 0,
+            path: String::new(),
+            value: Vec::new(),
+            counts: RequestCounts::default(),
+            abandoned: vec![0; link_count],
+            counters: Counters::default(),
+            service,
+        }
+    }
+
+    /// Returns the system's version for one that the client expects. Until an answer tells it another, the client knows only
+    /// that a key is absent, or has its first value.
+    fn version(&self, key: u64, expected: u64) -> u64 {
+        let is_first = expected == 0 || expected == Preload::version_of(key);
+        if is_first { self.service.first_versions.lock().get(&key).copied().unwrap_or(0) } else { expected }
+    }
+
+    /// Sends a request over a link that is up.
+    fn request(&mut self, link: usize, purpose: RequestPurpose, key: u64, access: Access<'_>) -> io::Result<()> {
+        self.service.layout.write_path(key, &mut self.path);
+        let (value, expected) = match access {
+            Access::Put(value, expected) => {
+                value.clone_into(&mut self.value);
+                fill_with_letters(&mut self.value);
+                (Some(&self.value[..]), expected.map(|expected| self.version(key, expected)))
+            }
+            Access::Get | Access::StaleGet => (None, None),
+        };
+        let bytes = value.map_or(Ok(0), |value| self.service.guard.reserve_write(key, value.len()))?;
+        let is_stale = matches!(access, Access::StaleGet);
+        let request = match (value, expected) {
+            (Some(value), Some(version)) => SystemRequest::Swap(&self.path, value, version),
+            (Some(value), None) if self.must_create(key) => {
+                self.service.inserted_until.fetch_max(key + 1, Ordering::Relaxed);
+                SystemRequest::Insert(&self.path, value)
+            }
+            (Some(value), None) => SystemRequest::Put(&self.path, value),
+            (None, _) if key == ABSENT_KEY && self.service.point.has_text_protocol() => SystemRequest::Status,
+            (None, _) if is_stale => SystemRequest::StaleGet(&self.path),
+            (None, _) => SystemRequest::Get(&self.path),
+        };
+        let (link, now) = (&mut self.links[link], self.clock.now());
+        let first_sent = match (purpose, &self.first_sent) {
+            (RequestPurpose::Batch(sequence, _), Some(times)) => times.get(&sequence).copied(),
+            _ => None,
+        };
+        let operation = (!is_stale).then(|| RecordedOperation {
+            key,
+            is_write: value.is_some(),
+            value: value.filter(|_| self.history.is_some()).map(hash_of),
+            client: self.client.0,
+            member: link.member as u32,
+            sent_ns: now.0,
+            waited_ns: first_sent.map_or(0, |at| now.saturating_since(at)),
+            answered_ns: None,
+            version: None,
+            expected,
+        });
+        let max_open =
+            link.connection.as_ref().and_then(MemberConnection::max_open).filter(|&most| link.open.len() >= most);
+        let (held, max_open) = (max_open.is_some().into(), max_open.unwrap_or_default());
+        self.counts.add(RequestCounts { all: 1, held, max_open, ..RequestCounts::default() });
+        self.next_id += 1;
+        link.connection.iter_mut().for_each(|connection| connection.request(self.next_id, request));
+        if link.open.is_empty() {
+            link.silent_since = now;
+        }
+        link.open.insert(self.next_id, OpenRequest { purpose, key, sent_at: now, then: None, operation, bytes });
+        (link.is_due, link.used_at) = (true, now);
+        Ok(())
+    }
+
+    fn is_measured(&self, sent_at: Nanos) -> bool {
+        self.service.control.window().is_some_and(|window| window.contains(sent_at))
+    }
+
+    fn must_create(&self, key: u64) -> bool {
+        self.service.info.needs_keys && key >= self.service.point.load.keys.count() && !self.inserted.contains(&key)
+    }
+
+    /// Gives a link a turn, and handles its replies.
+    fn turn(&mut self, index: usize, is_readable: bool) -> io::Result<()> {
+        let link = &mut self.links[index];
+        link.is_due = false;
+        let Some(connection) = &mut link.connection else { return Ok(()) };
+        let received_bytes = connection.received_bytes();
+        let turned = connection.turn(is_readable);
+        if connection.received_bytes() > received_bytes {
+            link.silent_since = self.clock.now();
+        }
+        let is_up = turned.is_ok() && (link.is_up || connection.is_ready());
+        let mut replies = std::mem::take(connection.replies());
+        let handled = replies.drain(..).map(|(id, reply)| self.on_reply(index, id, reply)).fold(Ok(()), Result::and);
+        self.links[index]
+            .connection
+            .iter_mut()
+            .for_each(|connection| std::mem::swap(connection.replies(), &mut replies));
+        if turned.as_ref().is_err_and(is_disconnect) && self.reconnect(index) {
+            return handled;
+        }
+        self.set_up(index, is_up);
+        if let Err(error) = turned {
+            self.hang_up(index);
+            if error.kind() == ErrorKind::PermissionDenied {
+                return Err(error);
+            }
+        }
+        handled
+    }
+
+    /// Replaces a connection in `lines` that its member has closed, as a pool does in HTTP. The client keeps its leader, and only
+    /// sends the open commands again. Returns false if the link is to count as down.
+    fn reconnect(&mut self, index: usize) -> bool {
+        let (link, now) = (&self.links[index], self.clock.now());
+        let has_worked = |connection: &MemberConnection| {
+            !connection.is_pool()
+                && (connection.received_bytes() > 0 || now.saturating_since(link.dialled_at) > DIAL_PAUSE_NS)
+        };
+        if !link.is_up || !self.service.point.has_text_protocol() || !link.connection.as_ref().is_some_and(has_worked) {
+            return false;
+        }
+        self.dial(index, now);
+        if self.links[index].connection.is_none() {
+            return false;
+        }
+        let mut open: Vec<u64> = self.links[index].open.keys().copied().collect();
+        open.sort_unstable();
+        for id in open {
+            let handled = self.on_reply(index, id, SystemReply::Retry(String::new()));
+            self.stop_on_error(handled);
+        }
+        self.links[index].failing_since = None;
+        true
+    }
+
+    fn dial(&mut self, index: usize, now: Nanos) {
+        let link = &mut self.links[index];
+        let is_wanted = !self.service.board.lock().members[link.member].is_passed_over();
+        link.connection = match () {
+            () if !is_wanted => None,
+            () if self.balancer.is_some() => self.service.connect_natively(link.member, self.client).ok(),
+            () if index == link.member => self.service.connect_client(link.member, self.client).ok(),
+            () => self.service.connect(link.member).ok(),
+        };
+        (link.dialled_at, link.used_at, link.failing_since) = (now, now, None);
+    }
+
+    /// Tells whoever chooses the members of a link that has opened or closed.
+    fn set_up(&mut self, index: usize, is_up: bool) {
+        if std::mem::replace(&mut self.links[index].is_up, is_up) == is_up || index >= self.service.addresses.len() {
+            return;
+        }
+        if is_up {
+            self.abandoned[index] = 0;
+        }
+        match &mut self.balancer {
+            Some(balancer) => balancer.on_connection(index, is_up, self.clock.now()),
+            None => self.changes.push(ConnectionChange::new(NodeId(index as u32), is_up)),
+        }
+        self.counters.lost_connections += u64::from(!is_up);
+        self.service.hurry();
+    }
+
+    fn record(&mut self, operation: RecordedOperation) {
+        if operation.is_write {
+            self.service.has_keys.store(true, Ordering::Relaxed);
+        }
+        if let Some(history) = &mut self.history {
+            history.push(operation);
+            self.service.count_recorded(size_of::<RecordedOperation>());
+        }
+    }
+
+    fn tell(&mut self, head: Head) {
+        self.frames.push(Frame { head, body: Payload::EMPTY });
+    }
+
+    /// Closes a link. The outcome of its open writes stays unknown.
+    fn hang_up(&mut self, index: usize) {
+        let fresh = MemberLink { member: self.links[index].member, used_at: self.clock.now(), ..MemberLink::default() };
+        for request in std::mem::replace(&mut self.links[index], fresh).open.into_values() {
+            self.abandon(index, &request);
+        }
+    }
+
+    /// Handles the timers: dials links that are closed or hang, keeps idle sessions alive, and retries commands.
+    fn tend(&mut self, now: Nanos) -> io::Result<()> {
+        self.watch_for_failover()?;
+        self.expire_requests(now)?;
+        self.tend_retries(now);
+        let has_sessions = !self.service.point.has_text_protocol();
+        for index in 0..self.links.len() {
+            let is_silent = self.poll_silence(index, now);
+            if is_silent && !self.service.info.needs_keys {
+                self.abandoned[index] += self.links[index].open_writes();
+            }
+            if is_silent || self.is_useless(index) {
+                self.set_up(index, false);
+                self.hang_up(index);
+            }
+            // A load balancer may give a new connection to a member that takes the commands.
+            let is_failing = self.links[index].failing_since.is_some_and(|since| now > since + MAX_FAILING_NS);
+            if is_failing && self.service.point.is_attached() && self.balancer.is_none() {
+                self.reconnect(index);
+            }
+            let link = &mut self.links[index];
+            let idle_ns = now.saturating_since(link.used_at);
+            link.is_due |= link.connection.as_ref().is_some_and(|it| it.time_to_turn(Duration::MAX).is_zero());
+            if has_sessions && link.is_up && link.open.is_empty() && idle_ns > KEEP_ALIVE_NS {
+                self.request(index, RequestPurpose::Own, ABSENT_KEY, Access::StaleGet)?;
+            } else if !link.is_up && idle_ns > if link.connection.is_some() { DIAL_PATIENCE_NS } else { DIAL_PAUSE_NS }
+            {
+                self.dial(index, now);
+            }
+        }
+        self.flush()
+    }
+
+    /// Returns whether a link's member was silent for longer than the system's own client waits. That client may first ping it.
+    fn poll_silence(&mut self, index: usize, now: Nanos) -> bool {
+        let link = &mut self.links[index];
+        let Some(connection) = &mut link.connection else { return false };
+        if self.balancer.is_none() || link.open.is_empty() {
+            return false;
+        }
+        let silence = Duration::from_nanos(now.saturating_since(link.silent_since));
+        link.is_due |= silence >= PING_TURN_AFTER;
+        connection.gives_up_after(silence)
+    }
+
+    /// Returns whether a link's member has moved to another address, or has turned out to be a learner.
+    fn is_useless(&self, index: usize) -> bool {
+        let link = &self.links[index];
+        let Some(connection) = &link.connection else { return false };
+        self.service.point.is_attached() && self.service.addresses[link.member].has_left(connection.peer())
+            || link.open.is_empty() && self.service.board.lock().members[link.member].status.is_learner
+    }
+
+    /// Stops the load after an error. The client must not see it, or its measurements would be lost.
+    fn stop_on_error(&self, result: io::Result<()>) {
+        if let Err(error) = result {
+            self.service.fail(&error);
+        }
+    }
+
+    /// Waits until a link has work, and no longer than `limit_ns`, and does that work.
+    fn serve(&mut self, limit_ns: u64) -> io::Result<()> {
+        let connections =
+            self.links.iter().enumerate().filter_map(|(index, link)| Some((index, link.connection.as_ref()?)));
+        let limit = connections.clone().fold(Duration::from_nanos(limit_ns), |limit, (_, it)| it.time_to_turn(limit));
+        let (mut indices, mut interests): (Vec<_>, Vec<_>) =
+            connections.map(|(index, connection)| (index, connection.interest())).unzip();
+        wait(&mut interests, limit)?;
+        let mut events = interests.iter().map(|interest| !interest.revents().is_empty());
+        indices.retain(|_| events.next() == Some(true));
+        indices.into_iter().try_for_each(|index| self.turn(index, true))
+    }
+}
+
+impl MemberLink {
+    fn open_writes(&self) -> u64 {
+        self.open.values().filter(|request| request.bytes > 0).count() as u64
+    }
+}
+
+impl Transport for Gateway {
+    fn send(&mut self, transmits: &mut Vec<Transmit>) -> io::Result<()> {
+        for Transmit { to, head, body } in transmits.drain(..) {
+            if let Recipients::One(member) = to {
+                let taken = self.take(member.0 as usize, &head, &body);
+                self.stop_on_error(taken);
+            }
+        }
+        self.flush()
+    }
+
+    fn recv(&mut self, deadline: Nanos, inbox: &mut Vec<Frame>) -> io::Result<()> {
+        let now = self.clock.now();
+        let tended = self.tend(now);
+        self.stop_on_error(tended);
+        let has_news = !self.frames.is_empty() || !self.changes.is_empty();
+        let limit_ns = deadline.min(self.retries.deadline()).saturating_since(now).min(DIAL_PAUSE_NS);
+        let served = self.serve(if has_news { 0 } else { limit_ns });
+        let sent = served.and_then(|()| self.send_all_waiting());
+        self.stop_on_error(sent);
+        self.flush()?;
+        inbox.append(&mut self.frames);
+        Ok(())
+    }
+
+    fn write_file(&mut self, _: FileWrite) -> io::Result<()> {
+        Err(ErrorKind::Unsupported.into())
+    }
+
+    fn written(&mut self, _: &mut Vec<FileWritten>) {}
+
+    fn counters(&self) -> Counters {
+        self.counters
+    }
+
+    fn connections(&mut self, changes: &mut Vec<ConnectionChange>) {
+        changes.append(&mut self.changes);
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        for index in 0..self.links.len() {
+            if self.links[index].is_due {
+                let turned = self.turn(index, false);
+                self.stop_on_error(turned);
+            }
+        }
+        Ok(())
+    }
+
+    fn open_control_connections(&mut self) {}
+
+    fn send_control(&mut self, transmits: &mut Vec<Transmit>) -> io::Result<()> {
+        self.send(transmits)
+    }
+
+    fn datagram_bytes(&self) -> Option<u16> {
+        None
+    }
+
+    fn connection_stats(&self) -> Vec<ConnectionStats> {
+        Vec::new()
+    }
+
+    fn poll(&mut self, now: Nanos, inbox: &mut Vec<Frame>) -> io::Result<bool> {
+        let before = inbox.len();
+        self.recv(now, inbox)?;
+        Ok(inbox.len() > before)
+    }
+
+    fn listen<'a>(&'a mut self, sleep: &mut Sleep<'a>) {
+        sleep.end_by(Nanos::ZERO);
+    }
+}
+
+impl Drop for Gateway {
+    /// Waits for the open writes to a user's cluster, which would otherwise land after the keys were removed.
+    fn drop(&mut self) {
+        let limit = self.clock.now() + if self.service.point.is_attached() { DRAIN_NS } else { 0 };
+        while self.clock.now() < limit && self.links.iter().any(|link| link.open_writes() > 0) {
+            if self
+                .flush()
+                .and_then(|()| self.serve(DIAL_PAUSE_NS))
+                .is_err_and(|error| error.kind() != ErrorKind::Other)
+            {
+                break;
+            }
+        }
+        self.counts.abandoned = self.links.iter().map(MemberLink::open_writes).chain(self.abandoned.drain(..)).sum();
+        (0..self.links.len()).for_each(|index| self.hang_up(index));
+        self.service.counts.lock().add(self.counts);
+        self.service.by_member.lock().add(self.meter.finish(self.clock.now()));
+        self.service.history.lock().extend(self.history.take().into_iter().flatten());
+    }
+}
+
+/// The key for reads that only show that a member lives. A key of the load might have a large value. In `lines` and HTTP, a
+/// status request takes the place of such a read.
+const ABSENT_KEY: u64 = u64::MAX;
+/// The sender of all replies behind a balancer. The client takes it for a leader that never changes.
+const BALANCER: NodeId = NodeId(0);
+const DIAL_PAUSE_NS: u64 = 20_000_000;
+const MAX_FAILING_NS: u64 = 100_000_000;
+const DIAL_PATIENCE_NS: u64 = 5_000_000_000;
+const KEEP_ALIVE_NS: u64 = 1_000_000_000;
+/// The silence from which a link gets turns without any input, so that a ping can leave.
+const PING_TURN_AFTER: Duration = Duration::from_secs(1);
+const DRAIN_NS: u64 = 20_000_000_000;

@@ -1,0 +1,232 @@
+//! Commands that get an error, or no response.
+//!
+//! If a fault or an election explains the error, the command is sent again. Otherwise it has failed, and the client counts it among
+//! its errors. In a user's cluster any error may come from a fault.
+//!
+//! Commands that are to be sent again wait until another one succeeds. Meanwhile, one at a time probes for all.
+
+use std::collections::VecDeque;
+use std::io;
+use std::time::Duration;
+
+use quorumbench_config::text::time_text;
+use quorumbench_node::load::error_reply::ErrorReply;
+use quorumbench_node::load::request::Request;
+use quorumbench_protocols::Nanos;
+
+use super::super::service::MAX_RESPONSE_TIME;
+use super::{Gateway, OpenRequest, RequestPurpose};
+use crate::adapter::SystemReply;
+
+/// The commands of a client whose last request got an error.
+#[derive(Default)]
+pub(super) struct Retries {
+    /// The commands that wait for the next status of the leader, which may show an election.
+    undecided: VecDeque<FailedCommand>,
+    /// The writes and the reads that wait to be sent again.
+    held: [VecDeque<FailedCommand>; 2],
+    held_since: Nanos,
+    probe_at: Nanos,
+    /// The time of the next search for requests that will get no response.
+    expire_at: Nanos,
+    /// The time at which the newest acknowledged write was sent: as of now, and as of that search.
+    newest_write_at: [Nanos; 2],
+}
+
+struct FailedCommand {
+    link: usize,
+    sequence: u64,
+    /// The number of elections before it was sent.
+    elections: Option<u64>,
+    is_read: bool,
+    /// True if its request certainly had no effect.
+    is_refused: bool,
+    sent_at: Nanos,
+    failed_at: Nanos,
+    error: String,
+}
+
+impl Retries {
+    /// Returns the time at which [`Gateway::tend_retries`] has work.
+    pub(super) fn deadline(&self) -> Nanos {
+        if self.undecided.is_empty() && self.held.iter().all(VecDeque::is_empty) { Nanos::NEVER } else { self.probe_at }
+    }
+}
+
+impl Gateway {
+    /// Handles the error of a command's request.
+    pub(super) fn on_error(&mut self, link: usize, request: &OpenRequest, elections: Option<u64>, reply: &SystemReply) {
+        let RequestPurpose::Batch(sequence, stream) = request.purpose else { return };
+        let command = FailedCommand {
+            link,
+            sequence,
+            elections,
+            is_read: stream.is_read,
+            is_refused: matches!(reply, SystemReply::Refused(_) | SystemReply::LoginExpired),
+            sent_at: request.sent_at,
+            failed_at: self.clock.now(),
+            error: reply.error().unwrap_or_default().into(),
+        };
+        if self.balancer.is_none() {
+            self.links[link].failing_since.get_or_insert(command.failed_at);
+            self.service.board.lock().note_write_error(link);
+            // While the batch counts as open, the client's own copies of it are dropped.
+            self.links[link].batches.extend(elections.map(|elections| (sequence, elections)));
+        } else if !command.is_refused && !command.is_read && !self.service.control.stopped() {
+            self.meter.record_unknown(sequence, request.sent_at);
+        }
+        if self.service.point.is_attached() && !command.error.is_empty() && self.is_measured(command.sent_at) {
+            *self.service.last_error.lock() = Some(command.error.clone());
+        }
+        if matches!(reply, SystemReply::Retry(_) | SystemReply::LoginExpired) {
+            self.retry(&command);
+        } else if !command.is_refused && !self.service.may_have_fault() {
+            self.fail(command);
+        } else if self.is_explained(&command) {
+            self.hold(command);
+        } else {
+            self.service.hurry();
+            self.retries.undecided.push_back(command);
+        }
+    }
+
+    /// Sends the commands again that have waited for one of their kind to succeed.
+    pub(super) fn release_retries(&mut self, is_read: bool, sent_at: Nanos) {
+        if !is_read {
+            self.retries.newest_write_at[0] = self.retries.newest_write_at[0].max(sent_at);
+        }
+        while let Some(command) = self.retries.held[usize::from(is_read)].pop_front() {
+            self.retry(&command);
+        }
+    }
+
+    /// Decides on the commands for which a status has arrived, and sends a probe of each kind.
+    pub(super) fn tend_retries(&mut self, now: Nanos) {
+        if now < self.retries.deadline() {
+            return;
+        }
+        let board = self.service.board.lock();
+        let known_until = board.leader.map_or(now, |leader| board.members[leader].ended_question_at);
+        drop(board);
+        let is_due =
+            |command: &&FailedCommand| command.failed_at < known_until || now > command.failed_at + MAX_DOUBT_NS;
+        for _ in 0..self.retries.undecided.iter().take_while(is_due).count() {
+            let command = self.retries.undecided.pop_front().expect("it was counted");
+            if self.is_explained(&command) {
+                self.hold(command);
+            } else {
+                self.fail(command);
+            }
+        }
+        for kind in 0..self.retries.held.len() {
+            // The client may have given up the older ones.
+            while let Some(command) = self.retries.held[kind].pop_back()
+                && !self.retry(&command)
+            {}
+        }
+        let is_held = self.retries.held.iter().any(|held| !held.is_empty());
+        let outage_ns = if is_held { now.saturating_since(self.retries.held_since) } else { 0 };
+        self.retries.probe_at = now + MIN_PROBE_PAUSE_NS.max(outage_ns / OUTAGE_PER_PROBE_PAUSE);
+    }
+
+    /// Ends the requests that the client has given up, and those that the member has lost. Each would keep a connection for ever.
+    pub(super) fn expire_requests(&mut self, now: Nanos) -> io::Result<()> {
+        if now < self.retries.expire_at {
+            return Ok(());
+        }
+        let timeout = self.service.point.load.timeout;
+        let limit = timeout.or(self.service.lost_after.get().copied());
+        let pause = (limit.unwrap_or(MAX_RESPONSE_TIME) / 10).min(Duration::from_secs(1));
+        self.retries.expire_at = now + pause.as_nanos() as u64;
+        // Without a known limit, a request is lost only if far later ones have succeeded. After a stall, the responses to both
+        // come together, so the last search decides.
+        let [newest, before] = self.retries.newest_write_at;
+        self.retries.newest_write_at = [newest; 2];
+        let (limit, until) = match limit {
+            Some(limit) => (limit, now),
+            None if self.service.point.is_attached() => return Ok(()),
+            None => (MAX_RESPONSE_TIME, before),
+        };
+        for index in 0..self.links.len() {
+            let link = &self.links[index];
+            // A single stream can wait at no cost, and a late reply tells the check more.
+            if link.connection.as_ref().is_none_or(|connection| timeout.is_some() && !connection.is_pool()) {
+                continue;
+            }
+            let expired = link.open.iter().filter(|(_, request)| request.sent_at + limit.as_nanos() as u64 <= until);
+            let mut ids: Vec<u64> = expired.map(|(&id, _)| id).collect();
+            ids.sort_unstable();
+            for id in ids {
+                let link = &mut self.links[index];
+                link.connection.iter_mut().for_each(|connection| connection.cancel(id));
+                link.is_due = true;
+                if timeout.is_none() {
+                    let why = format!("no response within {}", time_text(limit.as_nanos() as f64));
+                    self.on_reply(index, id, SystemReply::Unknown(why))?;
+                } else if let Some(request) = link.open.remove(&id) {
+                    self.abandon(index, &request);
+                }
+            }
+        }
+        Ok(())
+    }
+
+    fn is_explained(&self, command: &FailedCommand) -> bool {
+        let service = &self.service;
+        let recovery = *service.recovery.lock();
+        let board = service.board.lock();
+        let is_member_down = self.balancer.is_none() && !board.members[command.link].status.serves;
+        let calm_ns = MIN_CALM_NS + service.point.cluster.election_timeout.as_nanos() as u64;
+        service.point.is_attached()
+            || board.leader.is_none()
+            || board.changed_at >= command.sent_at
+            || is_member_down
+            // A client library may offer commands to a member for as long as that is down.
+            || command.is_refused && recovery.fault_at.is_some()
+            || recovery.explains(command.sent_at, board.changed_at, calm_ns)
+    }
+
+    fn hold(&mut self, command: FailedCommand) {
+        if self.retries.held.iter().all(VecDeque::is_empty) {
+            self.retries.held_since = command.failed_at;
+        }
+        self.retries.held[usize::from(command.is_read)].push_back(command);
+    }
+
+    /// Makes the client send a command again. Returns false if it has done so by itself.
+    fn retry(&mut self, command: &FailedCommand) -> bool {
+        let (sequence, from) = (command.sequence, self.sender(command.link));
+        let is_awaited = self.close_batch(command);
+        if is_awaited && (command.is_refused || self.balancer.is_some()) {
+            self.tell(Request::Busy { sequence }.head(from));
+        } else if is_awaited {
+            self.tell(ErrorReply { sequence, is_final: false }.head(from));
+        }
+        is_awaited
+    }
+
+    fn fail(&mut self, command: FailedCommand) {
+        if self.close_batch(&command) {
+            self.tell(ErrorReply { sequence: command.sequence, is_final: true }.head(self.sender(command.link)));
+            if self.is_measured(command.sent_at) {
+                *self.service.last_error.lock() = Some(command.error);
+            }
+        }
+    }
+
+    /// Lets the batch of a command no longer count as open. Returns false if another copy has taken its place.
+    fn close_batch(&mut self, command: &FailedCommand) -> bool {
+        let batches = &mut self.links[command.link].batches;
+        self.balancer.is_some()
+            || batches.get(&command.sequence).copied() == command.elections
+                && batches.remove(&command.sequence).is_some()
+    }
+}
+
+const MIN_PROBE_PAUSE_NS: u64 = 10_000_000;
+/// The pause between two probes grows with the outage, whose length is then known to half a percent.
+const OUTAGE_PER_PROBE_PAUSE: u64 = 200;
+/// The longest wait for a status that could explain an error.
+const MAX_DOUBT_NS: u64 = 1_000_000_000;
+/// The time after an outage in which errors still belong to it, besides an election timeout.
+const MIN_CALM_NS: u64 = 1_000_000_000;

@@ -1,0 +1,147 @@
+//! Turns the replies of members into frames for the client, and into operations of the history.
+
+use std::io;
+use std::sync::atomic::Ordering;
+
+use bytes::Bytes;
+use quorumbench_harness::cluster::reports::system::{RecordedOperation, hash_of};
+use quorumbench_node::load::kv::Status;
+use quorumbench_node::load::probe::PING;
+use quorumbench_node::load::request::Request;
+use quorumbench_protocols::{Frame, Head, NodeId, Payload, Slot};
+
+use super::super::service::Service;
+use super::{BALANCER, Gateway, OpenRequest, RequestPurpose};
+use crate::adapter::SystemReply;
+
+impl Gateway {
+    pub(super) fn on_reply(&mut self, index: usize, id: u64, reply: SystemReply) -> io::Result<()> {
+        let Some(request) = self.links[index].open.remove(&id) else { return Ok(()) };
+        // Only an earlier copy of an insert can have created its key.
+        let (reply, version) = if reply == SystemReply::Exists { (SystemReply::Done, None) } else { reply.split() };
+        self.counts.expired += u64::from(reply == SystemReply::LoginExpired);
+        let has_failed = reply.error().is_some() || matches!(reply, SystemReply::Failed(_));
+        let elections = self.end_request(index, &request, !has_failed);
+        match (request.purpose, &reply) {
+            (_, SystemReply::Failed(why)) => return Err(io::Error::other(why.clone())),
+            (RequestPurpose::Batch(..), _) if has_failed => self.on_error(index, &request, elections, &reply),
+            (RequestPurpose::Batch(sequence, _), _) if request.then.is_none() => {
+                self.answer(index, sequence, &reply, version);
+                self.on_success(&request, &reply);
+                // A follower may serve reads, and refuse writes.
+                if reply == SystemReply::Done || self.service.point.read_share() >= 1.0 {
+                    self.links[index].failing_since = None;
+                }
+            }
+            (RequestPurpose::Ping, SystemReply::Value(_) | SystemReply::Status(_)) => {
+                self.tell(Head { kind: PING, from: self.sender(index), ..Head::default() });
+            }
+            _ => {}
+        }
+        let Some(operation) = request.operation else { return Ok(()) };
+        let answered = RecordedOperation { answered_ns: Some(self.clock.now().0), version, ..operation };
+        match reply {
+            SystemReply::Done => {
+                self.inserted.extend(Some(operation.key).filter(|&key| self.must_create(key)));
+                self.record(answered);
+                self.witness_write(answered)?;
+            }
+            SystemReply::Value(value) | SystemReply::Conflict(value, _) if self.history.is_some() => {
+                self.record(RecordedOperation { is_write: false, value: value.as_deref().map(hash_of), ..answered });
+                self.witness_read(index, request)?;
+            }
+            SystemReply::Unknown(_) | SystemReply::Retry(_) if operation.is_write => self.record(operation),
+            _ => {}
+        }
+        Ok(())
+    }
+
+    /// Accounts for a request whose connection is closed. The outcome of a write stays unknown.
+    pub(super) fn abandon(&mut self, index: usize, request: &OpenRequest) {
+        self.end_request(index, request, false);
+        if let Some(write) = request.operation.filter(|operation| operation.is_write) {
+            self.record(write);
+        }
+        // Behind a balancer the client has no timer, and retries as an application does after an error.
+        if let RequestPurpose::Batch(sequence, stream) = request.purpose
+            && self.balancer.is_some()
+            && !self.service.control.stopped()
+        {
+            self.tell(Request::Busy { sequence }.head(BALANCER));
+            if !stream.is_read {
+                self.meter.record_unknown(sequence, request.sent_at);
+            }
+        }
+    }
+
+    /// Returns the sender of a link's frames to the client.
+    pub(super) fn sender(&self, index: usize) -> NodeId {
+        if self.balancer.is_some() { BALANCER } else { NodeId(self.links[index].member as u32) }
+    }
+
+    /// Accounts for a request that is over. Returns the number of elections before its batch was sent.
+    fn end_request(&mut self, index: usize, request: &OpenRequest, has_succeeded: bool) -> Option<u64> {
+        self.service.guard.settle(request.bytes);
+        let RequestPurpose::Batch(sequence, _) = request.purpose else { return None };
+        let now = self.clock.now();
+        if has_succeeded {
+            self.meter.succeed(sequence, now);
+        }
+        if self.is_measured(request.sent_at) {
+            self.meter.record_request(index, now.saturating_since(request.sent_at), has_succeeded);
+        }
+        self.links[index].batches.remove(&sequence)
+    }
+
+    fn answer(&mut self, index: usize, sequence: u64, reply: &SystemReply, version: Option<u64>) {
+        let answer = match reply {
+            SystemReply::Done | SystemReply::Conflict(..) => {
+                Request::Applied { first: sequence, batches: 1, slot: Slot::ZERO }
+            }
+            SystemReply::Value(_) => Request::Served { sequence, slot: Slot::ZERO },
+            _ => return,
+        };
+        self.frames.push(Frame { head: answer.head(self.sender(index)), body: result(&self.service, reply, version) });
+    }
+
+    fn on_success(&mut self, request: &OpenRequest, reply: &SystemReply) {
+        let now = self.clock.now();
+        self.service.successes.fetch_add(1, Ordering::Relaxed);
+        let is_read = matches!(reply, SystemReply::Value(_));
+        let took_ns = now.saturating_since(request.sent_at);
+        let quickest_ns = &mut self.quickest_ns[usize::from(is_read)];
+        *quickest_ns = Some(quickest_ns.map_or(took_ns, |quickest_ns| quickest_ns.min(took_ns)));
+        // Members may serve reads without a leader.
+        if !is_read || self.quickest_ns[0].is_none() {
+            self.service.recovery.lock().note_success(request.sent_at, now);
+        }
+        self.release_retries(is_read, request.sent_at);
+        if let SystemReply::Value(Some(value)) = reply
+            && !value.is_empty()
+            && !self.value_bytes.contains(&value.len())
+        {
+            self.counts.wrong_reads += u64::from(self.is_measured(request.sent_at));
+        }
+        if *reply == SystemReply::Value(None) && request.key < self.preloaded_keys && self.is_measured(request.sent_at)
+        {
+            // A stale read may reach a member that is still catching up.
+            let may_lag = request.operation.is_none() && self.service.may_have_fault();
+            self.counts.empty_reads += u64::from(!may_lag);
+        }
+    }
+}
+
+/// Returns a reply as the result of a key-value machine. If the load compares versions, the system's stands for the value.
+fn result(service: &Service, reply: &SystemReply, version: Option<u64>) -> Payload {
+    // An empty value reads like none in a system whose keys are created first.
+    let is_empty_value = service.info.needs_keys && service.point.load.payload == 0;
+    let (status, value) = match reply {
+        SystemReply::Done => (Status::Found, Bytes::new()),
+        SystemReply::Value(None) if !is_empty_value => (Status::Absent, Bytes::new()),
+        SystemReply::Value(value) => (Status::Found, value.clone().unwrap_or_default()),
+        SystemReply::Conflict(..) => (Status::Conflict, Bytes::new()),
+        _ => return Payload::EMPTY,
+    };
+    let value = if service.point.swaps() { version.unwrap_or(0).to_le_bytes().to_vec().into() } else { value };
+    [status.head(value.len()).to_vec().into(), value].into_iter().collect()
+}

@@ -1,0 +1,255 @@
+//! The processes of a system that the run has started, on this machine or on its hosts.
+
+use std::fmt::Debug;
+use std::io;
+use std::time::Duration;
+
+use quorumbench_config::spec::{Placement, Point};
+use quorumbench_harness::cluster::real::endpoint::fresh_run;
+use quorumbench_harness::cluster::reports::node_report::NodeReport;
+use quorumbench_harness::cluster::reports::system::MemberLog;
+use quorumbench_machines::packets::Network;
+use quorumbench_machines::process::ports::{ReservedPort, reserve};
+use quorumbench_machines::process::syncs::BlindSpot;
+use quorumbench_machines::remote::{HostsReport, PointHosts};
+use quorumbench_node::measure::Window;
+use quorumbench_protocols::NodeId;
+use quorumbench_transports::Clock;
+
+use crate::adapter::address::MemberAddress;
+use crate::adapter::identity::Identity;
+use crate::adapter::secret::random_number;
+use crate::adapter::{ClusterPlan, System};
+use crate::info::SystemInfo;
+
+mod drivers;
+mod hosted;
+mod keeper;
+mod last_words;
+mod local;
+mod setup;
+mod supervisor;
+
+pub(super) use drivers::{Drivers, DriversReading};
+use hosted::HostedMembers;
+pub use keeper::keeper;
+use local::LocalMembers;
+pub(crate) use local::check_slow_disk;
+pub(super) use setup::Setup;
+use supervisor::MemberUsage;
+
+/// The members of a system, each with a folder and ports. Dropping them ends all processes, and removes all files.
+#[derive(Debug)]
+pub(super) struct StartedMembers {
+    pub(super) setup: Option<Setup>,
+    processes: Box<dyn MemberProcesses>,
+    pub(super) plan: ClusterPlan,
+    states: Vec<MemberState>,
+    /// The command line of member 0.
+    pub(super) command: Vec<String>,
+    /// The ports of members on this machine.
+    reserved: Vec<ReservedPort>,
+    /// `None` on this machine. Dropped last, when no member uses the hosts' ports and folders any more.
+    hosts: Option<PointHosts>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum MemberState {
+    Down,
+    Running,
+    Paused,
+}
+
+/// The processes of all members, wherever they run.
+trait MemberProcesses: Debug {
+    /// Starts a member that is down, and returns its command line.
+    fn start(&mut self, id: usize, network: &Network) -> io::Result<Vec<String>>;
+
+    /// Kills a member, and waits for its end.
+    fn kill(&mut self, id: usize);
+
+    /// Fails if a member has ended unasked. It does not wait.
+    fn check(&mut self) -> io::Result<()>;
+
+    fn set_paused(&self, id: usize, is_paused: bool);
+
+    /// Sets the delay of a member's syncs, and returns the number that were delayed since the last call.
+    fn set_sync_delay(&mut self, id: usize, extra: Duration) -> u64;
+
+    /// Returns a reason why a member may sync without that delay.
+    fn blind_spot(&self, id: usize) -> Option<BlindSpot>;
+
+    /// Returns whether a member has a thread that is not stopped.
+    fn has_running_thread(&self, id: usize) -> bool;
+
+    fn usage(&self, id: usize) -> MemberUsage;
+
+    /// Returns the end of a member's output.
+    fn log(&self, id: usize) -> Vec<u8>;
+}
+
+impl StartedMembers {
+    /// Reserves ports, finds the program and creates the folders, but starts no member. Only one that `filters_syncs` can have them delayed.
+    pub(super) fn new(
+        point: &Point,
+        adapter: &'static dyn System,
+        run: u64,
+        network: &Network,
+        filters_syncs: bool,
+    ) -> io::Result<Self> {
+        let hosts = (point.cluster.placement == Placement::Hosts).then(|| PointHosts::of(point)).transpose()?;
+        let (mut reserved, mut addresses) = (Vec::new(), Vec::new());
+        for id in 0..point.cluster.replicas {
+            if let Some(hosts) = &hosts {
+                addresses.push(hosts.reserve_exactly(point, id)?);
+                continue;
+            }
+            let id = NodeId(id as u32);
+            let mut own = Vec::new();
+            for _ in 0..point.cluster.protocol.info().ports {
+                let port = network.at(id, || reserve(network.address(point, id), true))??;
+                own.push(port.address);
+                reserved.push(port);
+            }
+            addresses.push(own);
+        }
+        let has_tls = hosts.is_some() && SystemInfo::of(point.cluster.protocol).is_some_and(|info| info.has_mutual_tls);
+        let ips: Vec<_> = addresses.iter().map(|own| own[0].ip()).collect();
+        let identity = has_tls.then(|| Identity::generate(&ips)).transpose()?;
+        let plan = ClusterPlan { addresses, secret: format!("s{:032x}", random_number()?), identity };
+        let processes: Box<dyn MemberProcesses> = match &hosts {
+            Some(hosts) => Box::new(HostedMembers::new(point, hosts, &plan, filters_syncs)?),
+            None => Box::new(LocalMembers::new(point, adapter, run, &plan, filters_syncs)?),
+        };
+        Ok(Self {
+            setup: Setup::of(point)?,
+            processes,
+            states: vec![MemberState::Down; point.cluster.replicas],
+            plan,
+            command: Vec::new(),
+            reserved,
+            hosts,
+        })
+    }
+
+    /// Gives up the reservation of all ports on this machine, which a server without `SO_REUSEADDR` could not listen on.
+    pub(super) fn release_ports(&mut self) {
+        self.reserved.clear();
+    }
+
+    /// Starts a member that is down.
+    pub(super) fn start(&mut self, id: usize, network: &Network) -> io::Result<()> {
+        let command = self.processes.start(id, network)?;
+        self.states[id] = MemberState::Running;
+        if id == 0 {
+            self.command = command;
+        }
+        Ok(())
+    }
+
+    pub(super) fn kill(&mut self, id: usize) {
+        self.processes.kill(id);
+        self.states[id] = MemberState::Down;
+    }
+
+    /// # Errors
+    /// A member has ended unasked, or a host is lost.
+    pub(super) fn check(&mut self) -> io::Result<()> {
+        self.hosts.as_ref().map_or(Ok(()), PointHosts::check)?;
+        self.processes.check()
+    }
+
+    /// Returns the observations of the hosts, given the reports of all nodes; `None` on this machine.
+    pub(super) fn hosts_report(&mut self, point: &Point, nodes: &[NodeReport]) -> io::Result<Option<HostsReport>> {
+        let Some(hosts) = &self.hosts else { return Ok(None) };
+        // The usage of a member that has failed meanwhile is unknown.
+        self.processes.check()?;
+        let cpu_ns: Vec<u64> = nodes.iter().map(|node| node.usage.cpu_ns).collect();
+        hosts.report(point, &cpu_ns, None).map(Some)
+    }
+
+    /// Makes each host observe its cores in the window.
+    pub(super) fn begin(&self, window: Window, clock: Clock) {
+        self.hosts.iter().for_each(|hosts| hosts.begin(window, clock));
+    }
+
+    /// Pauses or resumes a member, unless it is down.
+    pub(super) fn set_paused(&mut self, id: usize, is_paused: bool) {
+        let wanted = if is_paused { MemberState::Paused } else { MemberState::Running };
+        if self.is_up(id) && std::mem::replace(&mut self.states[id], wanted) != wanted {
+            self.processes.set_paused(id, is_paused);
+        }
+    }
+
+    /// Sets the delay of a member's syncs, and returns the number that were delayed since the last call.
+    pub(super) fn set_sync_delay(&mut self, id: usize, extra: Duration) -> u64 {
+        self.processes.set_sync_delay(id, extra)
+    }
+
+    /// Returns a reason why some member may sync without that delay.
+    pub(super) fn blind_spot(&self) -> Option<BlindSpot> {
+        (0..self.states.len()).find_map(|id| self.processes.blind_spot(id))
+    }
+
+    pub(super) fn has_running_thread(&self, id: usize) -> bool {
+        self.processes.has_running_thread(id)
+    }
+
+    pub(super) fn is_up(&self, id: usize) -> bool {
+        self.states[id] != MemberState::Down
+    }
+
+    /// Returns whether a member is neither down nor paused.
+    pub(super) fn is_running(&self, id: usize) -> bool {
+        self.states[id] == MemberState::Running
+    }
+
+    pub(super) fn addresses(&self) -> io::Result<Vec<MemberAddress>> {
+        let tls = self.plan.identity.as_ref().map(Identity::client_config).transpose().map_err(io::Error::other)?;
+        let address = |id: usize| {
+            let place = self.hosts.as_ref().map(|hosts| format!(" on {}", hosts.name(id))).unwrap_or_default();
+            let socket = self.plan.addresses[id][0];
+            let mut address = MemberAddress::fixed(format!("member {id}{place}"), socket);
+            address.tls = tls.clone().map(|config| (config, socket.ip().into()));
+            address
+        };
+        Ok((0..self.states.len()).map(address).collect())
+    }
+
+    /// Returns the CPU time of all incarnations of a member, in the kernel's ticks of about 10 ms.
+    pub(super) fn cpu_ns(&self, id: usize) -> u64 {
+        self.processes.usage(id).cpu_ns
+    }
+
+    pub(super) fn peak_rss_bytes(&self, id: usize) -> u64 {
+        self.processes.usage(id).peak_rss_bytes
+    }
+
+    /// Quotes the lines of a member's output that may explain a failure; empty without any.
+    pub(super) fn last_words(&self, id: usize) -> String {
+        last_words::of(&self.processes.log(id))
+    }
+
+    /// Returns the output of all members, and of the setup.
+    pub(super) fn logs(&self) -> Vec<MemberLog> {
+        let of_member = |id| MemberLog { file: format!("member-{id}.log"), bytes: self.processes.log(id) };
+        (0..self.states.len()).map(of_member).chain(self.setup.iter().map(Setup::log)).collect()
+    }
+}
+
+/// Checks that the connected hosts can start the members of these points.
+///
+/// # Errors
+/// A host lacks the program, the address or a port. The message names each host that lacks the program.
+pub fn try_hosts(points: &[Point]) -> io::Result<()> {
+    let mut tried = Vec::new();
+    for point in points.iter().filter(|point| point.cluster.placement == Placement::Hosts) {
+        let Some(info) = SystemInfo::of(point.cluster.protocol) else { continue };
+        let needs = (point.cluster.protocol, point.cluster.replicas, &point.settings, point.has_slow_disk());
+        if !tried.contains(&needs) {
+            tried.push(needs);
+            StartedMembers::new(point, info.adapter, fresh_run(), &Network::default(), false)?;
+        }
+    }
+    Ok(())
+}

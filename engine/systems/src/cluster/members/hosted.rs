@@ -1,0 +1,156 @@
+//! Members on the hosts of a run, each reached through its [keeper](mod@super::keeper).
+
+use std::io;
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use quorumbench_config::spec::Point;
+use quorumbench_machines::host::NodeCpus;
+use quorumbench_machines::packets::Network;
+use quorumbench_machines::process::channel::{Inlet, Outlet};
+use quorumbench_machines::process::error::ending;
+use quorumbench_machines::process::syncs::BlindSpot;
+use quorumbench_machines::remote::{PointHosts, RemoteChild};
+use serde::de::DeserializeOwned;
+
+use super::MemberProcesses;
+use super::keeper::{Assignment, KeeperFailure, Request, SUBCOMMAND};
+use super::supervisor::MemberUsage;
+use crate::adapter::ClusterPlan;
+
+/// The keepers of all members. A request takes a round trip. If it fails, the next check tells why.
+#[derive(Debug)]
+pub(super) struct HostedMembers {
+    keepers: Vec<Mutex<Keeper>>,
+}
+
+/// The conductor's handle on a keeper.
+#[derive(Debug)]
+struct Keeper {
+    id: usize,
+    host: String,
+    process: RemoteChild,
+    outlet: Outlet,
+    inlet: Inlet,
+    /// The reason why it answers no more, with the name of its host.
+    failure: Option<String>,
+    /// The member's output, which came with that reason.
+    last_log: Vec<u8>,
+}
+
+impl HostedMembers {
+    /// Starts a keeper for each member, and waits until all have found the program.
+    pub(super) fn new(point: &Point, hosts: &PointHosts, plan: &ClusterPlan, filters_syncs: bool) -> io::Result<Self> {
+        let mut members = Self { keepers: Vec::new() };
+        for id in 0..point.cluster.replicas {
+            let mut assignment = Assignment { point: point.clone(), id, plan: plan.clone(), filters_syncs };
+            hosts.adapt(id, &mut NodeCpus::default(), &mut assignment.point);
+            let keeper = Keeper::start(hosts, &assignment);
+            let keeper = keeper.map_err(|error| io::Error::other(format!("{}: {error}", hosts.name(id))))?;
+            members.keepers.push(keeper.into());
+        }
+        let mut failures = Vec::new();
+        for error in members.keepers.iter().filter_map(|keeper| keeper.lock().receive::<()>().err()) {
+            let failure = error.to_string();
+            failures.extend((!failures.contains(&failure)).then_some(failure));
+        }
+        if failures.is_empty() { Ok(members) } else { Err(io::Error::other(failures.join("\n"))) }
+    }
+
+    fn ask<T: DeserializeOwned>(&self, id: usize, request: Request) -> io::Result<T> {
+        let mut keeper = self.keepers[id].lock();
+        // A keeper that has ended has left its reason to be received.
+        let _ = keeper.outlet.send(&request);
+        keeper.receive()
+    }
+}
+
+impl MemberProcesses for HostedMembers {
+    fn start(&mut self, id: usize, _: &Network) -> io::Result<Vec<String>> {
+        self.ask(id, Request::Start)
+    }
+
+    fn kill(&mut self, id: usize) {
+        let _ = self.ask::<()>(id, Request::Kill);
+    }
+
+    fn check(&mut self) -> io::Result<()> {
+        let mut keepers = self.keepers.iter_mut().map(Mutex::get_mut);
+        let failed = keepers.find(|keeper| keeper.failure.is_some() || keeper.process.has_ended());
+        failed.map_or(Ok(()), Keeper::receive)
+    }
+
+    fn set_paused(&self, id: usize, is_paused: bool) {
+        let _ = self.ask::<()>(id, Request::SetPaused(is_paused));
+    }
+
+    fn set_sync_delay(&mut self, id: usize, extra: Duration) -> u64 {
+        self.ask(id, Request::SetSyncDelay(extra)).unwrap_or_default()
+    }
+
+    fn blind_spot(&self, id: usize) -> Option<BlindSpot> {
+        self.ask(id, Request::BlindSpot).unwrap_or_default()
+    }
+
+    fn has_running_thread(&self, id: usize) -> bool {
+        self.ask(id, Request::HasRunningThread).unwrap_or_default()
+    }
+
+    fn usage(&self, id: usize) -> MemberUsage {
+        self.ask(id, Request::Usage).unwrap_or_default()
+    }
+
+    fn log(&self, id: usize) -> Vec<u8> {
+        self.ask(id, Request::Log).unwrap_or_else(|_| self.keepers[id].lock().last_log.clone())
+    }
+}
+
+impl Drop for HostedMembers {
+    /// Waits until each keeper has ended its member, and removed its files.
+    fn drop(&mut self) {
+        self.keepers.iter().for_each(|keeper| keeper.lock().outlet.end());
+        self.keepers.iter().for_each(|keeper| drop(keeper.lock().process.wait()));
+    }
+}
+
+impl Keeper {
+    fn start(hosts: &PointHosts, assignment: &Assignment) -> io::Result<Self> {
+        let id = assignment.id;
+        let (process, stream) = hosts.start(SUBCOMMAND, id)?;
+        let outlet = Outlet::new(stream.try_clone()?);
+        // The first answer tells why a keeper did not start.
+        let _ = outlet.send(&assignment.point.cluster.protocol.description_file());
+        let _ = outlet.send(assignment);
+        Ok(Self {
+            id,
+            host: hosts.name(id).to_owned(),
+            process,
+            outlet,
+            inlet: Inlet::new(stream),
+            failure: None,
+            last_log: Vec::new(),
+        })
+    }
+
+    /// Waits for the next answer. After a failure, it returns that one again.
+    fn receive<T: DeserializeOwned>(&mut self) -> io::Result<T> {
+        if let Some(failure) = &self.failure {
+            return Err(io::Error::other(failure.clone()));
+        }
+        let why = match self.inlet.receive::<Result<T, KeeperFailure>>() {
+            Ok(Some(Ok(answer))) => return Ok(answer),
+            Ok(Some(Err(KeeperFailure { message, log }))) => {
+                self.last_log = log;
+                message
+            }
+            Ok(None) | Err(_) => {
+                self.outlet.end();
+                match self.process.wait() {
+                    Ok((status, _)) => format!("the process that watches member {} {}", self.id, ending(status)),
+                    Err(lost) => lost.to_string(),
+                }
+            }
+        };
+        Err(io::Error::other(self.failure.insert(format!("{}: {why}", self.host)).clone()))
+    }
+}

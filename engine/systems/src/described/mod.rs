@@ -1,0 +1,168 @@
+//! Systems that a user describes in a TOML file: the parser of that file, the commands that start a member, the wire protocols
+//! `lines` and HTTP, and the results that only these systems have. The rules and the check of all systems apply to them too.
+
+pub(crate) mod commands;
+pub(crate) mod description;
+pub(crate) mod encoding;
+pub(crate) mod http;
+mod lines;
+pub(crate) mod parse;
+mod parse_http;
+pub(crate) mod placeholders;
+mod programs;
+pub(crate) mod quoting;
+mod reader;
+mod results;
+mod running;
+mod scope;
+#[cfg(test)]
+mod tests;
+mod warnings;
+
+use quorumbench_config::bundled::configs;
+use quorumbench_config::spec::checks::conflict::Conflict;
+use quorumbench_config::spec::keys::{CLIENTS, ENTRY, MODE, PAYLOAD, PROTOCOL};
+use quorumbench_config::spec::{DescriptionFile, EntryName, Key, Placement, Point, ReadsMode, Spec};
+use quorumbench_config::spec::{OwnSetting, ProtocolInfo, SettingForm};
+use quorumbench_config::spec::{ProtocolName, SystemFacts};
+use quorumbench_harness::family::Family;
+use quorumbench_protocols::Feature;
+
+use crate::adapter::keys::{ACCESS_SETTINGS, SYSTEM_SETTINGS};
+use crate::adapter::secret::add_login;
+use crate::described::commands::sample_settings;
+use crate::described::description::{CONNECTIONS, Description};
+use crate::described::encoding::MIN_UNIQUE_VALUE_BYTES;
+use crate::described::programs::Programs;
+use crate::info::SystemInfo;
+
+pub static FAMILY: Family = Family {
+    describe: Some(info_of),
+    conflict,
+    preflight: |point| Description::of(point).map_or(Ok(()), |description| description.find_client_programs(point)),
+    configs: &[(
+        "your own system",
+        configs!("system-curve" "system-failover" "system-faults" "system-gate" "system-drill"),
+    )],
+    parts: &[results::PART],
+    warning_kinds: warnings::WARNING_KINDS,
+    ..Family::EMPTY
+};
+
+/// Parses a description, and returns its `ProtocolInfo`, which lives as long as the program.
+pub(crate) fn info_of(file: &DescriptionFile) -> Result<&'static ProtocolInfo, String> {
+    let (description, lender) = parse::parse(file).map_err(|error| error.to_string())?;
+    description.written_logins().iter().for_each(|login| add_login(login));
+    Ok(Box::leak(Box::new(info(Box::leak(Box::new(description)), lender))))
+}
+
+/// Returns the changes that a described system makes to the bundled config with this name, in the form of `--set`.
+pub fn overrides(system: &str, config: &str) -> &'static [String] {
+    let description = ProtocolName::so_far()
+        .into_iter()
+        .find(|each| each.name() == system)
+        .and_then(|it| SystemInfo::of(it)?.description);
+    let found = description.and_then(|description| description.overrides.iter().find(|(name, _)| *name == config));
+    found.map_or(&[], |(_, overrides)| overrides)
+}
+
+/// Runs the checks of `needs`, for each described system whose members start on this machine.
+///
+/// # Errors
+/// A message that names each missing program or library, with the command that installs it.
+pub fn check_needs(points: &[Point]) -> Result<(), String> {
+    let mut checked = Vec::new();
+    let mut problems = Vec::new();
+    for point in points.iter().filter(|point| point.cluster.placement != Placement::Hosts) {
+        let Some(description) = Description::of(point).filter(|it| !checked.contains(&&it.name)) else { continue };
+        checked.push(&description.name);
+        let settings = sample_settings(point);
+        let placeholders = description.placeholders(&settings, None);
+        problems.extend(Programs::on_machine(description, placeholders.here).check_needs(&placeholders).err());
+    }
+    if problems.is_empty() { Ok(()) } else { Err(problems.join("\n")) }
+}
+
+/// Describes a system. `lender` is the built-in one whose wire protocol it has.
+fn info(description: &'static Description, lender: Option<ProtocolName>) -> ProtocolInfo {
+    let facts = SystemFacts {
+        usual_port: lender.and_then(|lender| lender.info().system?.usual_port),
+        connections_key: description.http().map(|_| CONNECTIONS),
+        described: Some(description.facts()),
+        ..SystemFacts::NONE
+    };
+    let mut system = SystemInfo { facts, description: Some(description), ..SystemInfo::new(description) };
+    if let Some(SystemInfo { needs_keys, stale_reads, removal, .. }) = lender.and_then(SystemInfo::of) {
+        system = SystemInfo { needs_keys, stale_reads, removal, ..system };
+    }
+    let (system, lender): (&SystemInfo, _) = (Box::leak(Box::new(system)), lender.map(ProtocolName::info));
+    let mut settings = SYSTEM_SETTINGS.to_vec();
+    if lender.is_none_or(|info| info.settings.iter().any(|setting| setting.name == "ca")) {
+        settings.extend(ACCESS_SETTINGS);
+    }
+    settings.extend(description.http().map(|_| CONNECTIONS_SETTING));
+    for (name, default) in &description.settings {
+        settings.push(OwnSetting::new(name, SettingForm::Axis, default, "a setting of the system's description"));
+    }
+    let features: &[Feature] = match lender {
+        Some(info) => {
+            info.features.iter().copied().filter(|&feature| feature != Feature::Transfer).collect::<Vec<_>>().leak()
+        }
+        None if description.http().is_some_and(|api| api.stale_get.is_none()) => &[Feature::IndexReads],
+        None => &[Feature::IndexReads, Feature::StaleReads],
+    };
+    ProtocolInfo {
+        features,
+        ports: 1 + description.peer_ports,
+        settings: settings.leak(),
+        min_checked_value_bytes: MIN_UNIQUE_VALUE_BYTES,
+        ..system.protocol(&description.name, "system: described by a file that --system names")
+    }
+}
+
+fn conflict(point: &Point) -> Option<Conflict> {
+    let description = Description::of(point)?;
+    let system = point.cluster.protocol;
+    let own_key = |name| Spec::keys().iter().copied().find(|key| key.section == system.name() && key.name == name);
+    let refused = |key: &'static Key, why: &str, help: &str| {
+        Some(Conflict { keys: [key, &PROTOCOL], message: format!("{key} {why}"), help: help.into() })
+    };
+    if description.start.is_empty() && !point.is_attached() {
+        return refused(
+            own_key("endpoints")?,
+            "is not set, and the description has no `start`",
+            &format!("name a running cluster with --set {system}.endpoints=HOST:PORT,..., or add `start`"),
+        );
+    }
+    if description.has_text_protocol() && point.payloads().smallest() == 0 {
+        return refused(
+            &PAYLOAD,
+            &format!("has empty values, which {system} cannot tell from absent keys"),
+            "set it to at least 1B",
+        );
+    }
+    if description.driver.is_some() && point.cluster.entry != EntryName::Leader {
+        return refused(&ENTRY, &format!("chooses a member, but the driver of {system} does that"), "leave it out");
+    }
+    if point.reads.mode == ReadsMode::Stale && description.http()?.stale_get.is_none() {
+        return refused(&MODE, "is \"stale\", but the description has no such read", "add `http.stale_get` to it");
+    }
+    let connections = point.settings.count(CONNECTIONS).ok()?;
+    let min = point.load.clients as u64;
+    if !(min..=MAX_CONNECTIONS).contains(&connections) {
+        return refused(
+            own_key(CONNECTIONS)?,
+            &format!("must be from {min}, which is {CLIENTS}, to {MAX_CONNECTIONS}"),
+            "change it",
+        );
+    }
+    None
+}
+
+const CONNECTIONS_SETTING: OwnSetting = OwnSetting::new(
+    CONNECTIONS,
+    SettingForm::Axis,
+    "128",
+    "HTTP connections to each member, which the clients share; each has one request open at a time",
+);
+const MAX_CONNECTIONS: u64 = 4096;

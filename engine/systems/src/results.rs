@@ -1,0 +1,262 @@
+//! The part of a result line that a system has, with the results of its check.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use quorumbench_config::spec::Point;
+use quorumbench_config::spec::keys::TRANSPORT;
+use quorumbench_config::spec::settings::routing::Routing;
+use quorumbench_harness::check::linearizability::Verdict;
+use quorumbench_harness::check::witness::WitnessViolation;
+use quorumbench_harness::cluster::{EventKind, Measured, SystemReport};
+use quorumbench_harness::diagnosis::rules::check::{NOT_LINEARIZABLE, UNCHECKED};
+use quorumbench_harness::family::{Checked, Findings, LinePart};
+use quorumbench_harness::results::{Percentiles, PointRecord, PointWarning};
+use quorumbench_protocols::Nanos;
+use schemars::{JsonSchema, SchemaGenerator};
+use serde::Serialize;
+use serde_json::json;
+
+use super::check::{self, HistoryFindings};
+use super::cluster::logs;
+use super::drill::{self, ElectionLine, LostWrite, MemberLine};
+use super::warnings::events_missing;
+use super::watches::{self, WatchFindings};
+use crate::info::SystemInfo;
+
+pub(crate) const PART: LinePart =
+    LinePart { key: "system", of: findings, schema: SchemaGenerator::subschema_for::<SystemLine<'_>> };
+
+/// The service that was measured.
+#[derive(Serialize, JsonSchema)]
+struct SystemLine<'a> {
+    /// The versions that its members told.
+    versions: &'a BTreeSet<String>,
+    /// The command line of member 0; empty for a cluster that the run did not start.
+    command: &'a [String],
+    /// The members of such a cluster.
+    endpoints: Vec<&'a str>,
+    /// The start of the window in such a cluster, as in RFC 3339. Its operator's logs have times of that kind.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    began_at: Option<String>,
+    /// The last error after which a command to such a cluster was sent again.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    last_error: Option<&'a str>,
+    /// The rule that chose the member for each command; absent in older lines, which have "leader".
+    #[serde(default)]
+    routing: &'a str,
+    /// The service of each member of such a cluster, by its endpoint.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    members: BTreeMap<&'a str, MemberLine>,
+    /// The elections in such a cluster.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    elections: Vec<ElectionLine<'a>>,
+    /// The estimated bytes that the point was allowed to add to a member of such a cluster, and their limit in words.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    allowance: Option<&'a (u64, String)>,
+    /// The requests that brought started members up to their speed, before `run.warmup`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    warm_up: Option<WarmUpLine>,
+    /// The folder with the members' logs, from that of the run; absent without `--keep-logs`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    logs: Option<String>,
+    /// Absent without watchers.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    watch: Option<WatchLine>,
+    /// Null without `--check`.
+    check: Option<SystemCheckLine>,
+}
+
+#[derive(Serialize, JsonSchema)]
+struct WarmUpLine {
+    /// The requests that succeeded.
+    requests: u64,
+    /// The time that they took.
+    length_ns: u64,
+}
+
+/// The events of all watchers.
+#[derive(Serialize, JsonSchema)]
+struct WatchLine {
+    /// Events that came, those of the warm-up included.
+    events: usize,
+    /// Acknowledged writes that a watcher never got, counted for each watcher.
+    missing: u64,
+    /// Times from the sending of a write in the window until its event.
+    delay_ns: Percentiles,
+}
+
+/// The results of the check. Reads with the mode `stale` are not part of it.
+#[derive(Serialize, JsonSchema)]
+struct SystemCheckLine {
+    /// Requests in the history. Each copy of a command is one.
+    operations: u64,
+    /// Writes among them whose outcome is unknown.
+    unknown_writes: u64,
+    /// Reads that found a value. The check reads each written key once more at the end.
+    reads_of_writes: u64,
+    /// Reads that missed an acknowledged write, as the system's documents allow.
+    stale_reads: u64,
+    /// Acknowledged writes that were missing at the end. A run with any is invalid. Null if the keys could not be read back.
+    lost_writes: Option<u64>,
+    /// The first 10,000 of those writes.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    lost: Vec<LostWrite>,
+}
+
+#[expect(clippy::unnecessary_wraps, reason = "a violation is stored with its point, whose failover was still measured")]
+fn findings(point: &Point, measured: &Measured, check: bool) -> Result<Option<Findings>, WitnessViolation> {
+    let Some(report) = &measured.system else { return Ok(None) };
+    let (watch, watch_violation) = (point.watchers() > 0).then(|| watch_line(point, report)).unzip();
+    let mut warnings = Vec::from_iter(watch.as_ref().and_then(|watch| events_missing(watch.missing, report)));
+    let found =
+        check.then(|| check::examine(&[&report.first_writes[..], &report.history].concat(), &report.last_reads));
+    let mut violation = None;
+    let mut lost_writes = Vec::new();
+    let mut lost = Vec::new();
+    if let Some(found) = &found {
+        lost_writes = drill::lost_writes(report, &found.lost_writes);
+        lost = drill::lost_by_fault(report, &lost_writes, &measured.faults);
+        if found.verdict == Some(Verdict::Unknown) {
+            warnings.push(
+                UNCHECKED
+                    .warn("linearizability is undecided, because too many commands overlap on one key; use more keys"),
+            );
+        }
+        violation = watch_violation.flatten();
+        match judge(point, measured, found, &lost_writes) {
+            Ok(warning) => warnings.extend(warning),
+            Err(graver) => violation = Some(graver),
+        }
+    }
+    // The figures of an unsafe setting tell what safety costs.
+    let is_known_unsafe = report.trial.is_unreplicated || report.trial.is_unsynced;
+    if !point.observes_faults()
+        && !is_known_unsafe
+        && let Some(WitnessViolation::OfFamily { detail, .. }) = &mut violation
+    {
+        let folder = report.logs_folder.clone().or_else(|| logs::save(&report.logs));
+        detail.push_str(&logs::hint(folder.as_deref()));
+    }
+    if report.lacks_last_reads {
+        lost.fill(None);
+        warnings.push(UNCHECKED.warn("the keys could not be read back, so writes may have been lost unseen"));
+    }
+    lost_writes.truncate(MAX_LISTED_LOST_WRITES);
+    let check = found.map(|found| SystemCheckLine {
+        operations: (report.history.len() + report.last_reads.len()) as u64,
+        unknown_writes: report.history.iter().filter(|each| each.answered_ns.is_none()).count() as u64,
+        reads_of_writes: found.reads_of_writes,
+        stale_reads: found.stale_reads.len() as u64,
+        lost_writes: (!report.lacks_last_reads).then_some(found.lost_writes.len() as u64),
+        lost: lost_writes,
+    });
+    let checked_commands = check.as_ref().map(|check| check.operations);
+    let line = SystemLine {
+        versions: &report.versions,
+        command: &report.command,
+        endpoints: point.endpoints().collect(),
+        began_at: report.began_at.map(|at| humantime::format_rfc3339_millis(at).to_string()),
+        last_error: report.retried_error.as_deref(),
+        routing: point.routing().name(),
+        members: if point.has_driver() { BTreeMap::new() } else { drill::members(report) },
+        elections: drill::elections(report),
+        allowance: report.allowance.as_ref(),
+        warm_up: report.warm_up.map(|it| WarmUpLine { requests: it.requests, length_ns: it.took.as_nanos() as u64 }),
+        logs: report.logs_folder.as_ref().map(|folder| folder.display().to_string()),
+        watch,
+        check,
+    };
+    Ok(Some(Findings {
+        value: json!(line),
+        warnings,
+        checked_commands,
+        violation,
+        is_known_unsafe,
+        lost,
+        ..Findings::default()
+    }))
+}
+
+/// Says what the check has shown of systems whose load had no reads. It has then read only what it chose itself.
+pub(crate) fn checked(runs: &[&PointRecord]) -> Option<Checked> {
+    let has_only_writes = |run: &&PointRecord| {
+        let is_system = !run.axes.contains_key(TRANSPORT.coordinate);
+        is_system && run.operations.as_ref().is_some_and(|operations| !operations.has_reads())
+    };
+    runs.iter().any(has_only_writes).then(|| Checked {
+        properties: "no write was lost, and the check's own reads are linearizable".into(),
+        is_linearizable: false,
+        gap: Some("a load without reads tests only those; --set reads=0.5 tests more".into()),
+    })
+}
+
+fn watch_line(point: &Point, report: &SystemReport) -> (WatchLine, Option<WitnessViolation>) {
+    let is_measured = |sent_ns| report.window.is_some_and(|window| window.contains(Nanos(sent_ns)));
+    let WatchFindings { delays, missing, violation } =
+        watches::examine(&report.history, &report.watchers, point.prefixes(), is_measured);
+    let line = WatchLine {
+        events: report.watchers.iter().map(|watcher| watcher.events.len()).sum(),
+        missing,
+        delay_ns: Percentiles::from(&delays),
+    };
+    (line, violation.map(|detail| WitnessViolation::OfFamily { property: "watch", detail }))
+}
+
+/// Returns the warning about stale reads that the system's documents allow, and any other finding as an error.
+fn judge(
+    point: &Point,
+    measured: &Measured,
+    found: &HistoryFindings,
+    lost: &[LostWrite],
+) -> Result<Option<PointWarning>, WitnessViolation> {
+    let system = point.cluster.protocol;
+    let violated = |property, detail| Err(WitnessViolation::OfFamily { property, detail });
+    if let Some((first, last)) = lost.first().zip(lost.last()) {
+        let count = lost.len();
+        let [from, until] = [first, last].map(|write| write.at_ns.max(0) as f64 / 1e9);
+        return violated(
+            "durability",
+            format!("{system} has lost {count} acknowledged writes, made between {from:.2} s and {until:.2} s"),
+        );
+    }
+    if let Some(first) = found.wrong_swaps.first() {
+        let (count, key) = (found.wrong_swaps.len(), first.key);
+        let what = if first.is_write { "lost an update" } else { "failed without a cause" };
+        return violated(
+            "compare-and-swap",
+            format!("{system} judged {count} of them wrongly; one of key {key} {what}"),
+        );
+    }
+    let leaders = measured.events.iter().filter(|event| event.kind == EventKind::Leader).count();
+    let document = SystemInfo::of(system).and_then(|info| info.stale_reads).filter(|_| leaders > 1);
+    let stale = stale_reads(point, found);
+    match (&stale, document, &found.verdict) {
+        (Some(stale), None, _) => {
+            violated("linearizability", format!("{stale}; that write was lost, or not yet applied there"))
+        }
+        (.., Some(Verdict::Violation { key, .. })) => {
+            let key = String::from_utf8_lossy(key);
+            let cause = "a read was stale, or returned a value that nobody wrote";
+            violated("linearizability", format!("the operations on key {key} of {system} fit no order: {cause}"))
+        }
+        _ => Ok(stale.zip(document).map(|(stale, document)| {
+            NOT_LINEARIZABLE.warn(format!(
+                "{stale}, which is documented for a deposed leader of {system} ({document}); no write was lost"
+            ))
+        })),
+    }
+}
+
+/// Describes the stale reads by the earliest of them; `None` without any.
+fn stale_reads(point: &Point, found: &HistoryFindings) -> Option<String> {
+    let first = found.stale_reads.iter().min_by_key(|read| read.sent_ns)?;
+    let reads = match found.stale_reads.len() {
+        1 => "1 stale read".into(),
+        count => format!("{count} stale reads"),
+    };
+    // A driver does not tell which member has served a read.
+    let place = if point.routing() == Routing::Driver { String::new() } else { format!(" at member {}", first.member) };
+    Some(format!("{reads} missed an acknowledged write, such as one of key {}{place}", first.key))
+}
+
+const MAX_LISTED_LOST_WRITES: usize = 10_000;
