@@ -2,7 +2,7 @@
 
 use quorumbench_config::sorting::SharedSort;
 use quorumbench_config::spec::OperationKind;
-use quorumbench_config::spec::figures::Figure;
+use quorumbench_config::spec::metrics::Metric;
 
 use super::points::Point;
 
@@ -16,16 +16,16 @@ pub(super) struct Breakdown {
     pub(super) title: &'static str,
     /// Completes "Each bar is of".
     pub(super) bar: &'static str,
-    /// The figures that an answer gives, after the question's percentile; none if it leaves the parts to the tables.
+    /// The metrics that an answer gives, after the question's percentile; none if it leaves the parts to the tables.
     pub(super) told: &'static [&'static str],
     /// True if an answer also gives them at a curve's highest sustained rate, because the parts queue for different resources.
     pub(super) is_told_under_load: bool,
-    /// The columns of the report's table; none if the table of figures has them.
+    /// The columns of the report's table; none if the table of metrics has them.
     pub(super) columns: &'static [&'static str],
-    /// Returns the names of a point's parts; none if they add nothing to its own figures.
+    /// Returns the names of a point's parts; none if they add nothing to its own metrics.
     pub(super) parts: fn(&Point) -> Vec<String>,
-    /// Returns a figure of one part.
-    pub(super) figure: fn(Figure, &str) -> Option<Figure>,
+    /// Returns a metric of one part.
+    pub(super) metric: fn(Metric, &str) -> Option<Metric>,
 }
 
 pub(super) const BREAKDOWNS: [Breakdown; 3] = [
@@ -38,7 +38,7 @@ pub(super) const BREAKDOWNS: [Breakdown; 3] = [
         is_told_under_load: false,
         columns: &["p50", "p99", "mean", "max", "errors"],
         parts: Point::client_regions,
-        figure: Figure::in_region,
+        metric: Metric::in_region,
     },
     Breakdown {
         noun: "operation",
@@ -49,7 +49,7 @@ pub(super) const BREAKDOWNS: [Breakdown; 3] = [
         is_told_under_load: true,
         columns: &[],
         parts: Point::operations,
-        figure: Figure::of_operation,
+        metric: Metric::of_operation,
     },
     Breakdown {
         noun: "member",
@@ -60,7 +60,7 @@ pub(super) const BREAKDOWNS: [Breakdown; 3] = [
         is_told_under_load: false,
         columns: &["p50", "p99", "max", "errors", "downtime"],
         parts: Point::members,
-        figure: |figure, endpoint| Figure::of_member(figure.label(), endpoint),
+        metric: |metric, endpoint| Metric::of_member(metric.label(), endpoint),
     },
 ];
 

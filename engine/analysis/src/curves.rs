@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use quorumbench_config::sorting::SharedSort;
-use quorumbench_config::spec::figures::Figure;
+use quorumbench_config::spec::metrics::Metric;
 use quorumbench_harness::diagnosis::doubts::warning_kinds;
 use quorumbench_harness::results::{Coordinates, PointRecord, Resource, Shortfall, setting_of};
 use serde_json::Value as Json;
@@ -146,11 +146,11 @@ impl<'a> Curve<'a> {
         highest.into_values().collect()
     }
 
-    /// Returns the step from which a figure stays at twice its value under the lightest load, or more, up to the max throughput.
-    pub(super) fn doubles_from(&self, figure: Figure) -> Option<&Step<'a>> {
-        let twice = 2.0 * self.lightest().value(figure).filter(|&value| value > 0.0)?;
+    /// Returns the step from which a metric stays at twice its value under the lightest load, or more, up to the max throughput.
+    pub(super) fn doubles_from(&self, metric: Metric) -> Option<&Step<'a>> {
+        let twice = 2.0 * self.lightest().value(metric).filter(|&value| value > 0.0)?;
         let held = self.steps.iter().rev().filter(|step| step.holds());
-        held.take_while(|step| step.point().value(figure) >= Some(twice)).last()
+        held.take_while(|step| step.point().value(metric) >= Some(twice)).last()
     }
 
     /// Returns the steps above the max throughput: all, if none held.

@@ -1,8 +1,8 @@
-//! The doubts about the figures of a point, over its repetitions.
+//! The doubts about the metrics of a point, over its repetitions.
 
 use quorumbench_config::sorting::SharedSort;
 use quorumbench_config::spec::MIN_ROUNDS;
-use quorumbench_config::spec::figures::{Combine, Figure, Scale};
+use quorumbench_config::spec::metrics::{Combine, Metric, Scale};
 use quorumbench_harness::diagnosis::doubts::{Doubt, FLAGGED, POLLED, WarningKind, doubts, is_cut_short, warned};
 use quorumbench_harness::diagnosis::warnings::{GENERATOR_LIMITED, OVERLOADED};
 use quorumbench_harness::results::{Percentiles, PointWarning};
@@ -12,26 +12,26 @@ use serde_json::Value as Json;
 use super::points::{Point, amount};
 
 impl Point {
-    pub(super) fn doubts(&self, figure: Figure) -> Vec<Doubt> {
-        let mut doubts = doubts(&self.lines, Some(figure));
+    pub(super) fn doubts(&self, metric: Metric) -> Vec<Doubt> {
+        let mut doubts = doubts(&self.lines, Some(metric));
         // The worst repetition, or a sum, has all the noise in it.
-        doubts.retain(|doubt| figure.combine != Combine::Median || !self.outvotes(doubt.kind, doubt.share));
+        doubts.retain(|doubt| metric.combine != Combine::Median || !self.outvotes(doubt.kind, doubt.share));
         doubts
     }
 
     /// Returns true if the value that an SLO judges is only a lower bound in some repetition.
-    pub(super) fn is_cut_short(&self, figure: Figure) -> bool {
-        self.lines.iter().any(|line| is_cut_short(line, figure))
+    pub(super) fn is_cut_short(&self, metric: Metric) -> bool {
+        self.lines.iter().any(|line| is_cut_short(line, metric))
     }
 
     /// Returns true if the worst downtime that an SLO judges is longer than any that a fault began.
-    pub(super) fn is_worst_without_fault(&self, figure: Figure) -> bool {
+    pub(super) fn is_worst_without_fault(&self, metric: Metric) -> bool {
         let worst = |of: &dyn Fn(&Json) -> Option<f64>| self.lines.iter().filter_map(of).fold(0.0, f64::max);
         let other_outage = worst(&|line| line["other_outage"]["length_ns"].as_f64());
-        figure.name == "no-service" && other_outage > worst(&|line| figure.of(line))
+        metric.name == "no-service" && other_outage > worst(&|line| metric.of(line))
     }
 
-    /// Returns true if a warning in this share of the repetitions is noise, which the interval of a figure includes.
+    /// Returns true if a warning in this share of the repetitions is noise, which the interval of a metric includes.
     pub(super) fn outvotes(&self, kind: &WarningKind, share: f64) -> bool {
         // A rate is sustained if most repetitions sustain it, however few they are.
         let has_votes = kind.code == OVERLOADED || self.has_noisy_windows();
@@ -50,18 +50,18 @@ impl Point {
 
     /// Returns the range that a value of a single repetition could have had with another seed. It is wide for a time or an
     /// availability that includes an election which waited for a timeout, because each is drawn between the setting and twice that.
-    pub(super) fn range_over_seeds(&self, figure: Figure, value: f64) -> [f64; 2] {
-        let election = amount(self.axis("election_timeout")).zip(self.value(Figure::known("new-leader")));
+    pub(super) fn range_over_seeds(&self, metric: Metric, value: f64) -> [f64; 2] {
+        let election = amount(self.axis("election_timeout")).zip(self.value(Metric::known("new-leader")));
         let Some((timeout, took)) = election.filter(|(timeout, took)| took.is_finite() && *took >= timeout / 2.0)
         else {
             return [value; 2];
         };
         // More than two rounds of votes means that the election waited for a quorum, as it would with any seed.
         let (sooner, later) = ((took - timeout).clamp(0.0, 3.0 * timeout), (2.0 * timeout - took).max(0.0));
-        if figure.scale == Scale::Time && value >= timeout / 2.0 {
+        if metric.scale == Scale::Time && value >= timeout / 2.0 {
             [value - sooner, value + later]
         } else if let Some(result) = self.results.first()
-            && figure.name == "availability"
+            && metric.name == "availability"
             && value < 1.0
         {
             let window_ns = result.window_ns as f64;
@@ -108,17 +108,17 @@ impl Point {
         self.has_noisy_windows() && self.void_repetitions() <= most
     }
 
-    /// Returns the warnings that put a figure in doubt, or without one the point.
-    pub(super) fn warned(&self, figure: Option<Figure>) -> Vec<PointWarning> {
+    /// Returns the warnings that put a metric in doubt, or without one the point.
+    pub(super) fn warned(&self, metric: Option<Metric>) -> Vec<PointWarning> {
         let void = self.void_repetitions() > 0 && !self.trims_void_repetitions();
         let void = void.then(|| PointWarning::new("void", "no command completed in the measured window"));
-        let doubts = warned(&self.lines, figure).into_iter().filter(|doubt| !self.outvotes(doubt.kind, doubt.share));
+        let doubts = warned(&self.lines, metric).into_iter().filter(|doubt| !self.outvotes(doubt.kind, doubt.share));
         void.into_iter().chain(doubts.map(|doubt| PointWarning::new(doubt.kind.code, doubt.found.text))).collect()
     }
 
-    /// Returns true if a figure has a doubt that its neighbours in a table need not have.
-    pub(super) fn is_doubted(&self, figure: Figure) -> bool {
+    /// Returns true if a metric has a doubt that its neighbours in a table need not have.
+    pub(super) fn is_doubted(&self, metric: Metric) -> bool {
         let is_own = |code| [FLAGGED, POLLED].contains(&code) || code == GENERATOR_LIMITED && !self.is_closed();
-        self.doubts(figure).iter().any(|doubt| is_own(doubt.kind.code))
+        self.doubts(metric).iter().any(|doubt| is_own(doubt.kind.code))
     }
 }

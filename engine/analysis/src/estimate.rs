@@ -1,7 +1,7 @@
-//! A figure over the repetitions of a point: its value and its interval.
+//! A metric over the repetitions of a point: its value and its interval.
 
 use quorumbench_config::spec::MIN_ROUNDS;
-use quorumbench_config::spec::figures::{Combine, Figure, ResultKind, Scale};
+use quorumbench_config::spec::metrics::{Combine, Metric, ResultKind, Scale};
 use quorumbench_harness::diagnosis::warnings::{MIN_TAIL, commands_beyond};
 use serde_json::Value as Json;
 
@@ -10,7 +10,7 @@ use super::lists::bounds;
 use super::points::Point;
 use super::ratios::{LogSample, precision_of};
 
-/// A figure over the repetitions of a point.
+/// A metric over the repetitions of a point.
 #[derive(Clone, Debug)]
 pub struct Estimate {
     /// Infinite if most repetitions never came to a result.
@@ -33,10 +33,10 @@ pub(super) fn reach(value: f64, [low, high]: [f64; 2]) -> f64 {
 
 impl Estimate {
     /// Combines the values of repetitions; `None` without any.
-    pub fn of(figure: Figure, values: Vec<f64>) -> Option<Self> {
-        let worst = values.iter().copied().reduce(|a, b| figure.worse(a, b))?;
+    pub fn of(metric: Metric, values: Vec<f64>) -> Option<Self> {
+        let worst = values.iter().copied().reduce(|a, b| metric.worse(a, b))?;
         let range = (values.len() > 1).then(|| bounds(values.iter().copied()));
-        let (value, interval) = match figure.combine {
+        let (value, interval) = match metric.combine {
             Combine::Median if values.len() >= MANY => (median(&values), Some(median_interval(&values))),
             Combine::Median => (median(&values), range),
             Combine::Worst => (worst, range),
@@ -46,10 +46,10 @@ impl Estimate {
     }
 
     /// Combines the repetitions of a point.
-    pub(super) fn of_lines<'a>(figure: Figure, lines: impl IntoIterator<Item = &'a Json>) -> Option<Self> {
-        let of_line = |line: &Json| Some((line["repetition"].as_u64().unwrap_or_default(), figure.rank_value(line)?));
+    pub(super) fn of_lines<'a>(metric: Metric, lines: impl IntoIterator<Item = &'a Json>) -> Option<Self> {
+        let of_line = |line: &Json| Some((line["repetition"].as_u64().unwrap_or_default(), metric.rank_value(line)?));
         let (rounds, values) = lines.into_iter().filter_map(of_line).unzip();
-        Some(Self { rounds, ..Self::of(figure, values)? }.trimmed(figure))
+        Some(Self { rounds, ..Self::of(metric, values)? }.trimmed(metric))
     }
 
     /// Replaces the median of ten values or more by their trimmed geometric mean. That needs a third fewer rounds for the same
@@ -57,9 +57,9 @@ impl Estimate {
     ///
     /// The mean is that of the middle 80 %. Answers, tables and charts use it, but `compare`, `history` and `export`
     /// always use medians.
-    pub(super) fn trimmed(self, figure: Figure) -> Self {
+    pub(super) fn trimmed(self, metric: Metric) -> Self {
         let [least, most] = bounds(self.values.iter().copied());
-        if figure.combine != Combine::Median || self.values.len() < MIN_ROUNDS || least >= most {
+        if metric.combine != Combine::Median || self.values.len() < MIN_ROUNDS || least >= most {
             return self;
         }
         match LogSample::of(&self.values) {
@@ -74,8 +74,8 @@ impl Estimate {
     }
 
     /// Returns the share to within which the value is known; `None` if more rounds would not narrow its interval.
-    pub(super) fn precision(&self, figure: Figure) -> Option<f64> {
-        if figure.combine == Combine::Median { precision_of(LogSample::of(&self.values)?.interval()) } else { None }
+    pub(super) fn precision(&self, metric: Metric) -> Option<f64> {
+        if metric.combine == Combine::Median { precision_of(LogSample::of(&self.values)?.interval()) } else { None }
     }
 
     /// Returns the share of the cases that this share leaves out.
@@ -103,15 +103,15 @@ pub(super) fn fewest_repetitions() -> usize {
 }
 
 impl Point {
-    /// Returns a figure over the repetitions; `None` if none has it.
-    pub(super) fn estimate(&self, figure: Figure) -> Option<Estimate> {
-        let mut estimate = Estimate::of_lines(figure, &self.lines)?;
+    /// Returns a metric over the repetitions; `None` if none has it.
+    pub(super) fn estimate(&self, metric: Metric) -> Option<Estimate> {
+        let mut estimate = Estimate::of_lines(metric, &self.lines)?;
         // Near saturation, a stall of the machine leaves a queue for the rest of a short window, and multiplies its latency by ten.
         // More windows may meet one than a trimmed mean leaves out.
-        if self.is_searched && self.has_auto_repetitions && !self.is_simulated() && figure.scale == Scale::Time {
-            estimate = Estimate { rounds: estimate.rounds, ..Estimate::of(figure, estimate.values)? };
+        if self.is_searched && self.has_auto_repetitions && !self.is_simulated() && metric.scale == Scale::Time {
+            estimate = Estimate { rounds: estimate.rounds, ..Estimate::of(metric, estimate.values)? };
         }
-        let ends = self.lines.iter().map(|line| trials_interval(figure, line)).collect::<Option<Vec<_>>>();
+        let ends = self.lines.iter().map(|line| trials_interval(metric, line)).collect::<Option<Vec<_>>>();
         Some(match ends.filter(|_| self.lines.len() < fewest_repetitions()) {
             Some(ends) => Estimate { interval: Some(bounds(ends.concat())), is_of_trials: true, ..estimate },
             None => estimate,
@@ -119,14 +119,14 @@ impl Point {
     }
 
     /// Returns the value of an [`estimate`](Self::estimate), if it is finite.
-    pub(super) fn value(&self, figure: Figure) -> Option<f64> {
-        self.estimate(figure).map(|estimate| estimate.value).filter(|value| value.is_finite())
+    pub(super) fn value(&self, metric: Metric) -> Option<f64> {
+        self.estimate(metric).map(|estimate| estimate.value).filter(|value| value.is_finite())
     }
 
-    /// Returns the value that theory predicts, over the repetitions as the figure is.
-    pub(super) fn theory(&self, figure: Figure) -> Option<f64> {
-        let values = self.lines.iter().filter_map(|line| figure.theory_of(line)).collect();
-        Estimate::of(figure, values).map(|estimate| estimate.value)
+    /// Returns the value that theory predicts, over the repetitions as the metric is.
+    pub(super) fn theory(&self, metric: Metric) -> Option<f64> {
+        let values = self.lines.iter().filter_map(|line| metric.theory_of(line)).collect();
+        Estimate::of(metric, values).map(|estimate| estimate.value)
     }
 
     /// Returns whether a read quorum may miss all replicas of a write quorum.
@@ -136,17 +136,17 @@ impl Point {
     }
 
     /// Returns the commands that a percentile has behind it and those that it needs, if they are too few.
-    pub(super) fn too_few(&self, figure: Figure) -> Option<[u64; 2]> {
-        let quantile = figure.quantile().filter(|&quantile| quantile > 0.5)?;
-        let count = self.lines.iter().filter_map(|line| figure.commands(line)).min()?;
+    pub(super) fn too_few(&self, metric: Metric) -> Option<[u64; 2]> {
+        let quantile = metric.quantile().filter(|&quantile| quantile > 0.5)?;
+        let count = self.lines.iter().filter_map(|line| metric.commands(line)).min()?;
         Some([count, commands_beyond(quantile, MIN_TAIL)]).filter(|[count, needed]| count < needed)
     }
 }
 
 /// Returns the 95 % interval of a mean over enough trials.
-fn trials_interval(figure: Figure, line: &Json) -> Option<[f64; 2]> {
+fn trials_interval(metric: Metric, line: &Json) -> Option<[f64; 2]> {
     line[ResultKind::of(line).key]["trials"].as_u64().filter(|&trials| trials as usize >= fewest_repetitions())?;
-    let (mean, half) = figure.of(line).zip(figure.half_interval(line))?;
-    let most = if figure.scale == Scale::Share { 1.0 } else { f64::INFINITY };
+    let (mean, half) = metric.of(line).zip(metric.half_interval(line))?;
+    let most = if metric.scale == Scale::Share { 1.0 } else { f64::INFINITY };
     Some([(mean - half).max(0.0), (mean + half).min(most)])
 }

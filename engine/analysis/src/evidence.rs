@@ -11,7 +11,7 @@ use std::collections::BTreeMap;
 
 use quorumbench_config::sorting::InsertAll;
 use quorumbench_config::spec::MIN_ROUNDS;
-use quorumbench_config::spec::figures::{Combine, Figure};
+use quorumbench_config::spec::metrics::{Combine, Metric};
 
 use super::compare::statistics::{mann_whitney, ratio};
 use super::estimate::Estimate;
@@ -66,14 +66,14 @@ pub enum Chance {
 
 impl Difference {
     /// Compares the second estimate with the first.
-    pub fn between(figure: Figure, estimates: [&Estimate; 2], circumstances: Circumstances) -> Self {
-        let difference = Self::of_values(figure, estimates, circumstances);
+    pub fn between(metric: Metric, estimates: [&Estimate; 2], circumstances: Circumstances) -> Self {
+        let difference = Self::of_values(metric, estimates, circumstances);
         // 99.9 % and 96 % are only 4 % apart, but 40 times as many commands fail.
         let is_near_all =
-            figure.is_share() && figure.more_is_better && estimates.iter().all(|estimate| estimate.value > 0.5);
+            metric.is_share() && metric.more_is_better && estimates.iter().all(|estimate| estimate.value > 0.5);
         if is_near_all && difference.evidence != Evidence::Differs {
             let failures = estimates.map(Estimate::complement);
-            if Self::of_values(figure, failures.each_ref(), circumstances).evidence == Evidence::Differs {
+            if Self::of_values(metric, failures.each_ref(), circumstances).evidence == Evidence::Differs {
                 return Self { evidence: Evidence::Differs, interval: None, ..difference };
             }
         }
@@ -96,10 +96,10 @@ impl Difference {
         self.ratio.max(self.ratio.recip())
     }
 
-    fn of_values(figure: Figure, estimates: [&Estimate; 2], circumstances: Circumstances) -> Self {
+    fn of_values(metric: Metric, estimates: [&Estimate; 2], circumstances: Circumstances) -> Self {
         let [base, other] = estimates;
         let ratio = ratio(base.value, other.value);
-        if figure.is_counted() {
+        if metric.is_counted() {
             return Self::without_interval(ratio, Evidence::of(ratio, [ratio; 2], MIN_COUNTED_DIFFERENCE));
         }
         let repetitions = base.values.len().min(other.values.len());
@@ -110,7 +110,7 @@ impl Difference {
         } else {
             range_of_ratios(estimates.map(Estimate::ends))
         };
-        let student = student(figure, estimates, circumstances);
+        let student = student(metric, estimates, circumstances);
         let [low, high] = student.map_or(range, |[low, high]| [low.max(range[0]), high.min(range[1])]);
         // The median of a few repetitions may lie beside their geometric mean.
         let interval = [low.min(ratio), high.max(ratio)];
@@ -171,8 +171,8 @@ fn range_of_repetitions(estimates: [&Estimate; 2], chance: Chance) -> [f64; 2] {
 }
 
 /// Returns Student's interval of a ratio; `None` if the repetitions are too few, or have no logarithms.
-fn student(figure: Figure, estimates: [&Estimate; 2], circumstances: Circumstances) -> Option<[f64; 2]> {
-    if figure.combine == Combine::Sum {
+fn student(metric: Metric, estimates: [&Estimate; 2], circumstances: Circumstances) -> Option<[f64; 2]> {
+    if metric.combine == Combine::Sum {
         return None;
     }
     // Measured pairs share little of their noise, and few have too few degrees of freedom.

@@ -1,7 +1,7 @@
-//! Limits on figures, such as `p99<5ms`, of which an SLO consists.
+//! Limits on metrics, such as `p99<5ms`, of which an SLO consists.
 
-use quorumbench_config::spec::figures::{COMMANDS, Combine, Figure, ResultKind, Scale};
-use quorumbench_config::spec::{OperationKind, Question, Spec, duration_ns, figure_help, size_bytes};
+use quorumbench_config::spec::metrics::{COMMANDS, Combine, Metric, ResultKind, Scale};
+use quorumbench_config::spec::{OperationKind, Question, Spec, duration_ns, metric_help, size_bytes};
 use quorumbench_config::text::terminal::visible;
 use quorumbench_config::text::{folded, joined};
 use quorumbench_harness::diagnosis::doubts::{Doubt, failing};
@@ -15,37 +15,37 @@ use super::lists::distinct;
 use super::points::Point;
 use super::shares::ShareEstimate;
 
-/// A limit on one figure: an upper one if less is better, and otherwise a lower one.
+/// A limit on one metric: an upper one if less is better, and otherwise a lower one.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Limit {
-    pub figure: Figure,
+    pub metric: Metric,
     /// Set if a value equal to the limit holds.
     inclusive: bool,
     pub value: f64,
 }
 
 impl Limit {
-    /// Parses a figure's name, a sign and a value. `named` finds the figure; `example` is for the message.
-    pub fn parse(text: &str, example: &str, named: impl Fn(&str) -> Option<Figure>) -> Result<Self, String> {
+    /// Parses a metric's name, a sign and a value. `named` finds the metric; `example` is for the message.
+    pub fn parse(text: &str, example: &str, named: impl Fn(&str) -> Option<Metric>) -> Result<Self, String> {
         let text = &visible(text.trim());
         let at = text
             .find(['<', '>'])
             .ok_or_else(|| format!("`{text}` is not a condition: write one such as `{example}`"))?;
         let name = text[..at].trim();
-        let figure = named(name).ok_or_else(|| format!("unknown metric `{name}`; {}", figure_help(name)))?;
+        let metric = named(name).ok_or_else(|| format!("unknown metric `{name}`; {}", metric_help(name)))?;
         let (sign, rest) = text[at..].split_at(1);
         let (equal, number) = rest.strip_prefix('=').map_or(("", rest), |number| ("=", number));
         let number = number.trim();
-        let wanted = if figure.more_is_better { ">" } else { "<" };
+        let wanted = if metric.more_is_better { ">" } else { "<" };
         if sign != wanted {
             return Err(format!("`{text}` is the wrong way round: write `{name}{wanted}{equal}{number}`"));
         }
-        let value = amount(number, figure.scale).map_err(|why| format!("`{text}`: {why}"))?;
-        let limit = Self { figure, inclusive: !equal.is_empty(), value };
-        let is_share = figure.is_share();
-        let best = if figure.more_is_better { is_share.then_some(1.0) } else { Some(0.0) };
+        let value = amount(number, metric.scale).map_err(|why| format!("`{text}`: {why}"))?;
+        let limit = Self { metric, inclusive: !equal.is_empty(), value };
+        let is_share = metric.is_share();
+        let best = if metric.more_is_better { is_share.then_some(1.0) } else { Some(0.0) };
         match best.filter(|&best| !limit.admits(best)) {
-            Some(best) => Err(format!("`{text}` cannot be met: {name} is {} at best", figure.text(best))),
+            Some(best) => Err(format!("`{text}` cannot be met: {name} is {} at best", metric.text(best))),
             None if is_share && value > 1.0 => {
                 Err(format!("`{text}`: {name} is a share of 1; write `{number}%` for percent"))
             }
@@ -55,15 +55,15 @@ impl Limit {
 
     /// Returns the further limits that these imply: a time meets its limit only if nearly all trials come to it.
     pub fn implied_by(limits: &[Self]) -> Vec<Self> {
-        let shares = distinct(limits.iter().filter_map(|limit| limit.figure.finished_in));
-        let unlimited = shares.iter().filter(|&name| limits.iter().all(|limit| limit.figure.name != name));
+        let shares = distinct(limits.iter().filter_map(|limit| limit.metric.finished_in));
+        let unlimited = shares.iter().filter(|&name| limits.iter().all(|limit| limit.metric.name != name));
         unlimited
-            .map(|name| Self { figure: Figure::known(name), inclusive: true, value: Figure::MIN_FINISHED })
+            .map(|name| Self { metric: Metric::known(name), inclusive: true, value: Metric::MIN_FINISHED })
             .collect()
     }
 
     pub fn admits(&self, value: f64) -> bool {
-        let [low, high] = if self.figure.more_is_better { [self.value, value] } else { [value, self.value] };
+        let [low, high] = if self.metric.more_is_better { [self.value, value] } else { [value, self.value] };
         low < high || self.inclusive && low <= high
     }
 
@@ -71,7 +71,7 @@ impl Limit {
     pub(super) fn distance(&self, value: f64) -> f64 {
         // Beside a limit of zero, a larger value is still further away.
         const NEAR_ZERO: f64 = 1e-9;
-        let [actual, allowed] = match (self.figure.more_is_better, self.figure.is_share()) {
+        let [actual, allowed] = match (self.metric.more_is_better, self.metric.is_share()) {
             (true, true) => [1.0 - value, 1.0 - self.value],
             (true, false) => [self.value, value],
             (false, _) => [value, self.value],
@@ -81,19 +81,19 @@ impl Limit {
 
     /// Returns words such as `p99 < 10.0 ms`.
     pub(super) fn text(&self) -> String {
-        let sign = match (self.figure.more_is_better, self.inclusive) {
+        let sign = match (self.metric.more_is_better, self.inclusive) {
             (true, true) => "\u{2265}",
             (true, false) => ">",
             (false, true) => "\u{2264}",
             (false, false) => "<",
         };
-        format!("{} {sign} {}", self.figure.label(), self.figure.text(self.value))
+        format!("{} {sign} {}", self.metric.label(), self.metric.text(self.value))
     }
 
     /// Returns true for a limit that allows no single case, such as `false-deaths<=0`.
     pub fn is_absolute(&self) -> bool {
-        if self.figure.more_is_better {
-            self.figure.scale == Scale::Share && self.value >= 1.0
+        if self.metric.more_is_better {
+            self.metric.scale == Scale::Share && self.value >= 1.0
         } else {
             self.value == 0.0
         }
@@ -110,23 +110,23 @@ impl Limit {
     }
 
     fn is_on_share_of_trials(&self) -> bool {
-        self.figure.is_share_of_trials || self.figure.is_share() && self.figure.is_mean()
+        self.metric.is_share_of_trials || self.metric.is_share() && self.metric.is_mean()
     }
 
     /// Returns the estimate whose confidence bound must meet the limit. No number of trials proves one that allows no case.
     pub fn share_in(&self, line: &Json) -> Option<ShareEstimate> {
-        if self.may_add_trials() { ShareEstimate::of(self.figure, line) } else { None }
+        if self.may_add_trials() { ShareEstimate::of(self.metric, line) } else { None }
     }
 
-    /// Refuses a config that cannot have the figure.
+    /// Refuses a config that cannot have the metric.
     pub fn check(&self, spec: &Spec) -> Result<(), String> {
-        check_needs(self.figure, spec)?;
+        check_needs(self.metric, spec)?;
         let points = spec.points();
-        if let Some(kind) = self.figure.operation().and_then(|(kind, _)| OperationKind::named(kind)) {
-            let why = || format!("{} needs {}, which {} does not have", self.figure.name, kind.purpose(), spec.name());
+        if let Some(kind) = self.metric.operation().and_then(|(kind, _)| OperationKind::named(kind)) {
+            let why = || format!("{} needs {}, which {} does not have", self.metric.name, kind.purpose(), spec.name());
             return points.iter().any(|point| point.shares().of(kind) > 0.0).then_some(()).ok_or_else(why);
         }
-        let Some(region) = self.figure.region() else { return Ok(()) };
+        let Some(region) = self.metric.region() else { return Ok(()) };
         let names = distinct(points.iter().flat_map(|point| point.region_names().split_off(point.replica_nodes())));
         let why = || format!("no client is in {region}, only in {}", joined(&names, "and"));
         names.iter().any(|name| folded(name) == folded(region)).then_some(()).ok_or_else(why)
@@ -134,40 +134,40 @@ impl Limit {
 
     /// Returns true if a point has too low a throughput for the limit, or too few commands for its percentile.
     pub(super) fn needs_more_load(&self, point: &Point) -> bool {
-        let needed = self.figure.quantile().map_or(0, |quantile| commands_beyond(quantile, 1));
+        let needed = self.metric.quantile().map_or(0, |quantile| commands_beyond(quantile, 1));
         point.lines.iter().any(|line| {
-            let is_missed = self.figure.limited_value(line).is_some_and(|value| !self.admits(value));
-            self.figure.name == "throughput" && is_missed
-                || self.figure.commands(line).is_some_and(|count| count < needed)
+            let is_missed = self.metric.limited_value(line).is_some_and(|value| !self.admits(value));
+            self.metric.name == "throughput" && is_missed
+                || self.metric.commands(line).is_some_and(|count| count < needed)
         })
     }
 
     /// Returns why a point misses the limit: in its worst repetition, or in the sum of a count. The SLO has limits on the `limited`
-    /// figures.
+    /// metrics.
     ///
     /// A limit is also missed if a repetition lacks the metric, or if its value never ended, as a downtime may. Metrics
     /// that take the worst repetition, such as `longest-doubt` and `backlog`, need a value in only one. A percentile
     /// needs one sample above it, so p99 needs 100 commands.
-    fn missed_by(&self, point: &Point, limited: &[Figure]) -> Option<Cause> {
-        let figure = self.figure;
-        let values: Vec<f64> = point.lines.iter().filter_map(|line| figure.limited_value(line)).collect();
-        if point.lines.iter().all(|line| figure.is_of_absent_operation(line)) {
+    fn missed_by(&self, point: &Point, limited: &[Metric]) -> Option<Cause> {
+        let metric = self.metric;
+        let values: Vec<f64> = point.lines.iter().filter_map(|line| metric.limited_value(line)).collect();
+        if point.lines.iter().all(|line| metric.is_of_absent_operation(line)) {
             return None;
         } else if values.iter().any(|value| value.is_infinite()) {
             return Some(Cause::NeverEnded);
-        } else if point.lines.iter().any(|line| figure.is_unfinished(line)) {
+        } else if point.lines.iter().any(|line| metric.is_unfinished(line)) {
             return Some(Cause::UnfinishedTrials);
-        } else if values.is_empty() || values.len() < point.lines.len() && figure.combine != Combine::Worst {
+        } else if values.is_empty() || values.len() < point.lines.len() && metric.combine != Combine::Worst {
             // A repetition without any case has no worst one.
             return Some(Cause::NotMeasured);
         }
-        let commands = point.lines.iter().filter_map(|line| figure.commands(line)).min().unwrap_or(u64::MAX);
-        if let Some(needed) = figure.quantile().map(|it| commands_beyond(it, 1)).filter(|&needed| commands < needed) {
+        let commands = point.lines.iter().filter_map(|line| metric.commands(line)).min().unwrap_or(u64::MAX);
+        if let Some(needed) = metric.quantile().map(|it| commands_beyond(it, 1)).filter(|&needed| commands < needed) {
             return Some(Cause::TooFewCommands { commands, needed });
         }
         let value = values
             .into_iter()
-            .reduce(|a, b| if figure.combine == Combine::Sum { a + b } else { figure.worse(a, b) })?;
+            .reduce(|a, b| if metric.combine == Combine::Sum { a + b } else { metric.worse(a, b) })?;
         if !self.admits(value) {
             return Some(Cause::Value { value });
         }
@@ -175,7 +175,7 @@ impl Limit {
         if let Some(share) = shares.find(|share| !self.admits(share.worst)) {
             return Some(Cause::Unproven { value: share.value, bound: share.worst, trials: share.trials });
         }
-        match failing(&point.lines, figure, limited) {
+        match failing(&point.lines, metric, limited) {
             Some(Doubt { kind, .. }) => {
                 Some(Cause::Invalid { value, doubt: kind.mark, allowed_by: kind.measured_by.first().copied() })
             }
@@ -185,27 +185,27 @@ impl Limit {
 
     /// Returns why a point that has met the limit would miss it in a longer run.
     fn luck(&self, point: &Point) -> Option<&'static str> {
-        if self.figure.name == "stale-reads" && !self.admits(f64::EPSILON) && point.has_disjoint_quorums() {
+        if self.metric.name == "stale-reads" && !self.admits(f64::EPSILON) && point.has_disjoint_quorums() {
             return Some("its quorums need not overlap, so reads can be stale");
         }
-        (self.figure.combine == Combine::Sum && !self.admits(point.theory(self.figure)?))
+        (self.metric.combine == Combine::Sum && !self.admits(point.theory(self.metric)?))
             .then_some("theory expects more")
     }
 }
 
-/// Refuses a config that lacks the protocol or setting that a figure needs.
+/// Refuses a config that lacks the protocol or setting that a metric needs.
 ///
 /// For example, `downtime` needs faults, and `lost` needs `--check`, except with leaderless stores.
-pub fn check_needs(figure: Figure, spec: &Spec) -> Result<(), String> {
-    let needs = figure.needs();
+pub fn check_needs(metric: Metric, spec: &Spec) -> Result<(), String> {
+    let needs = metric.needs();
     if needs.iter().any(|&needs| spec.has(needs)) {
         return Ok(());
-    } else if !COMMANDS.has(figure) && spec.points().iter().all(quorumbench_config::spec::Point::is_stream) {
+    } else if !COMMANDS.has(metric) && spec.points().iter().all(quorumbench_config::spec::Point::is_stream) {
         let own = "p50, p99, stream-residue and stream-bytes-per-second";
-        return Err(format!("{} is a metric of trials; a stream has {own}", figure.name));
+        return Err(format!("{} is a metric of trials; a stream has {own}", metric.name));
     }
     let texts: Vec<_> = needs.iter().map(|needs| needs.text()).collect();
-    Err(format!("{} needs {}, which {} does not have", figure.name, joined(&texts, "or"), spec.name()))
+    Err(format!("{} needs {}, which {} does not have", metric.name, joined(&texts, "or"), spec.name()))
 }
 
 /// Returns the trials that a line should have to decide on these limits; `None` if it has enough, or misses one anyway.
@@ -213,8 +213,8 @@ pub fn wanted_trials(limits: &[Limit], line: &Json) -> Option<usize> {
     let mut wanted = None;
     for limit in limits {
         let share = limit.share_in(line);
-        let best = share.map(|share| share.best).or_else(|| limit.figure.limited_value(line));
-        let stays_unfinished = limit.figure.finished_in.is_none() && limit.figure.is_unfinished(line);
+        let best = share.map(|share| share.best).or_else(|| limit.metric.limited_value(line));
+        let stays_unfinished = limit.metric.finished_in.is_none() && limit.metric.is_unfinished(line);
         if best.is_some_and(|best| !limit.admits(best)) || stays_unfinished {
             return None;
         }
@@ -284,7 +284,7 @@ pub struct Limits {
 impl Limits {
     /// Parses limits that are separated by commas.
     pub fn parse(text: &str) -> Result<Self, String> {
-        let limits = text.split(',').map(|part| Limit::parse(part, "p99<5ms,downtime<2s", Figure::named));
+        let limits = text.split(',').map(|part| Limit::parse(part, "p99<5ms,downtime<2s", Metric::named));
         let mut limits = limits.collect::<Result<Vec<_>, _>>()?;
         limits.extend(Limit::implied_by(&limits));
         Ok(Self { text: text.to_owned(), limits })
@@ -310,20 +310,20 @@ impl Limits {
         &self.limits
     }
 
-    pub fn figures(&self) -> impl Iterator<Item = Figure> {
-        self.limits.iter().map(|limit| limit.figure)
+    pub fn metrics(&self) -> impl Iterator<Item = Metric> {
+        self.limits.iter().map(|limit| limit.metric)
     }
 
-    /// Refuses a config that cannot have one of the figures.
+    /// Refuses a config that cannot have one of the metrics.
     pub fn check(&self, spec: &Spec) -> Result<(), String> {
         self.limits.iter().try_for_each(|limit| limit.check(spec))
     }
 
     /// Returns why a point misses one of these limits.
     pub(super) fn missed_by(&self, limit: &Limit, point: &Point) -> Option<Cause> {
-        let limited: Vec<_> = self.figures().collect();
+        let limited: Vec<_> = self.metrics().collect();
         let is_certain = |cause: &Cause| !matches!(cause, Cause::Unproven { .. });
-        let of_point = self.limits.iter().filter(|other| ResultKind::of(&point.lines[0]).has(other.figure));
+        let of_point = self.limits.iter().filter(|other| ResultKind::of(&point.lines[0]).has(other.metric));
         let mut causes = of_point.filter_map(|other| other.missed_by(point, &limited));
         // A point that misses another limit anyway gets no further trials, and needs none.
         limit.missed_by(point, &limited).filter(|cause| is_certain(cause) || !causes.any(|other| is_certain(&other)))
@@ -334,14 +334,14 @@ impl Limits {
         curve.steps.iter().rfind(|step| step.holds() && self.first_miss(step).is_none())
     }
 
-    pub(super) fn first_miss(&self, step: &Step<'_>) -> Option<(Figure, Cause)> {
-        let mut limits = self.limits.iter().filter(|limit| COMMANDS.has(limit.figure));
+    pub(super) fn first_miss(&self, step: &Step<'_>) -> Option<(Metric, Cause)> {
+        let mut limits = self.limits.iter().filter(|limit| COMMANDS.has(limit.metric));
         // A rate that the search has sustained is not overloaded, whatever a burst at the end of one window suggests.
         let counts = |cause: &Cause| {
             !(matches!(cause, Cause::Invalid { doubt: OVERLOADED, .. }) && step.holds() && step.point().is_searched)
         };
         let miss = |limit: &Limit| step.points.iter().filter_map(|point| self.missed_by(limit, point)).find(counts);
-        limits.find_map(|limit| Some((limit.figure, miss(limit)?)))
+        limits.find_map(|limit| Some((limit.metric, miss(limit)?)))
     }
 }
 

@@ -116,7 +116,7 @@ impl Line {
         let (head, rows) = self.table.split_first()?;
         let column = |(index, title): (usize, &String)| {
             let cells = rows.iter().map(|row| row[index].clone());
-            if index < self.key_columns { Column::names(title, cells) } else { Column::figures(title, 0, cells) }
+            if index < self.key_columns { Column::names(title, cells) } else { Column::numbers(title, 0, cells) }
         };
         Some(terminal::table(head.iter().enumerate().map(column).collect(), width))
     }

@@ -10,7 +10,7 @@
 use std::ops::RangeInclusive;
 
 use quorumbench_config::spec::MIN_ROUNDS;
-use quorumbench_config::spec::figures::{Figure, Scale, more};
+use quorumbench_config::spec::metrics::{Metric, Scale, more};
 use quorumbench_harness::results::{Resource, Shortfall};
 
 use super::curves::{Curve, Step, TWO_STEPS};
@@ -19,11 +19,11 @@ use super::lists::{bounds, median};
 use super::points::contenders;
 use super::ratios::LogSample;
 
-/// The figure of a whole curve. No line has it.
-pub(super) const MAX_THROUGHPUT: Figure =
+/// The metric of a whole curve. No line has it.
+pub(super) const MAX_THROUGHPUT: Metric =
     more("max-throughput", "/max_throughput", Scale::PerSecond, "highest sustained throughput");
 /// The same for the highest rate that meets an SLO.
-pub(super) const SLO_RATE: Figure = more("slo-rate", "/slo_rate", Scale::PerSecond, "rate that meets the SLO");
+pub(super) const SLO_RATE: Metric = more("slo-rate", "/slo_rate", Scale::PerSecond, "rate that meets the SLO");
 
 impl<'a> Curve<'a> {
     /// Returns the max throughput; `None` if no rate was sustained. It has no interval if it is only a lower bound.
@@ -118,7 +118,7 @@ impl<'a> Curve<'a> {
             let all = step.points.iter().flat_map(|point| &point.lines);
             lines.extend(all.filter(|line| line["repetition"].as_u64().unwrap_or_default() >= from));
         }
-        Estimate::of_lines(Figure::known("throughput"), lines)
+        Estimate::of_lines(Metric::known("throughput"), lines)
     }
 
     fn find_saturated(&self) -> Option<usize> {

@@ -1,10 +1,10 @@
-//! The max throughputs of a run's searched curves, as a figure that compares between runs.
+//! The max throughputs of a run's searched curves, as a metric that compares between runs.
 
 use std::collections::BTreeMap;
 
 use quorumbench_config::sorting::InsertAll;
 use quorumbench_config::spec::MIN_ROUNDS;
-use quorumbench_config::spec::figures::{Figure, Scale, more};
+use quorumbench_config::spec::metrics::{Metric, Scale, more};
 use quorumbench_harness::results::searched::SEARCHED;
 use quorumbench_harness::results::{Coordinates, StoredRun};
 use serde_json::Value as Json;
@@ -13,8 +13,8 @@ use super::curves::{Curve, curve_of};
 use super::estimate::Estimate;
 use super::points::{Group, RATE, stored_groups};
 
-/// The figure of a whole curve. No line has it.
-pub(super) const HIGHEST_RATE: Figure =
+/// The metric of a whole curve. No line has it.
+pub(super) const HIGHEST_RATE: Metric =
     more("highest-rate", "/highest_rate", Scale::PerSecond, "highest sustained rate");
 
 /// The max throughput of each searched curve of a run, by the curve's coordinates.
@@ -51,7 +51,7 @@ impl MaxThroughputs {
         )
     }
 
-    /// Returns whether a point is past the max throughput of its curve. Its figures then tell how long it ran.
+    /// Returns whether a point is past the max throughput of its curve. Its metrics then tell how long it ran.
     pub(super) fn is_past(&self, point: &Coordinates) -> bool {
         let rate = point.get(RATE).and_then(|rate| rate.parse::<f64>().ok());
         !self.0.is_empty()

@@ -3,8 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use quorumbench_config::sorting::{InsertAll, SharedSort};
-use quorumbench_config::spec::figures::{COMMANDS, Figure, RESULT_KINDS, ResultKind};
 use quorumbench_config::spec::keys::value::AUTO;
+use quorumbench_config::spec::metrics::{COMMANDS, Metric, RESULT_KINDS, ResultKind};
 use quorumbench_config::spec::{
     ProtocolName, Spec, StoppingRule, SyncTimes, curve_id, duration_ns, fault_values, size_bytes,
 };
@@ -20,7 +20,7 @@ use super::subjects::ProgramNames;
 
 /// Axis that distinguishes several runs.
 pub(super) const RUN: &str = "run";
-/// Axis for the leader, where figures depend on it.
+/// Axis for the leader, where metrics depend on it.
 pub(super) const LED_BY: &str = "led by";
 /// Axis along a curve.
 pub(super) const RATE: &str = "rate";
@@ -50,7 +50,7 @@ pub(super) struct Varied {
     ranks: BTreeMap<String, usize>,
 }
 
-/// The repetitions of a point. If figures depend on the leader, each leader has a point of its own: a median between them
+/// The repetitions of a point. If metrics depend on the leader, each leader has a point of its own: a median between them
 /// would be a value that no run had.
 #[derive(Debug, Default)]
 pub(super) struct Point {
@@ -198,7 +198,7 @@ impl Point {
 
     /// Returns the unit of its throughput, such as `commands/s`.
     pub(super) fn rate_unit(&self) -> String {
-        Figure::known("throughput").title_in(&self.lines[0])
+        Metric::known("throughput").title_in(&self.lines[0])
     }
 
     pub(super) fn is_closed(&self) -> bool {

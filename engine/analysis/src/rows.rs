@@ -1,6 +1,6 @@
-//! The rows and columns that a table of figures has for some points, in a terminal and in a report alike.
+//! The rows and columns that a table of metrics has for some points, in a terminal and in a report alike.
 
-use quorumbench_config::spec::figures::{COMMANDS, Figure, Table};
+use quorumbench_config::spec::metrics::{COMMANDS, Metric, Table};
 use quorumbench_harness::results::FaultLine;
 use serde_json::Value as Json;
 
@@ -24,11 +24,11 @@ pub(super) const AT_LEAST: &str = "\u{2265}";
 /// Most faults of a point that have a row each. More share rows by kind.
 const MAX_FAULTS: usize = 8;
 
-/// Returns the rows that have any of a table's figures.
+/// Returns the rows that have any of a table's metrics.
 pub(super) fn rows<'a>(table: &Table, points: &[&'a Point]) -> Vec<Row<'a>> {
     let mut rows = Vec::new();
     for &point in points {
-        if !table.figures[0].is_of_faults() {
+        if !table.metrics[0].is_of_faults() {
             rows.push(Row { point, fault: String::new(), occurrences: Vec::new() });
             continue;
         }
@@ -40,31 +40,31 @@ pub(super) fn rows<'a>(table: &Table, points: &[&'a Point]) -> Vec<Row<'a>> {
             rows.push(Row { point, fault, occurrences: alike.into_iter().map(|(_, place)| place).collect() });
         }
     }
-    rows.retain(|row| table.figures.iter().any(|&figure| row.estimate(figure).is_some()));
+    rows.retain(|row| table.metrics.iter().any(|&metric| row.estimate(metric).is_some()));
     rows
 }
 
-/// Returns the figures that some row has: those that are `asked` for, and those up to a rank.
-pub(super) fn columns(table: &Table, rows: &[Row<'_>], asked: &[Figure], max_rank: u8) -> Vec<Figure> {
-    let has = |figure: Figure| rows.iter().any(|row| row.estimate(figure).is_some());
-    let is_first = table.figures.first() == COMMANDS.tables[0].figures.first();
-    let counters = Figure::of_counters(rows.iter().filter(|_| is_first).flat_map(|row| &row.point.lines));
-    let figures = Figure::with_percentiles(table.figures, asked).into_iter().chain(counters);
-    figures.filter(|&figure| (figure.rank <= max_rank || asked.contains(&figure)) && has(figure)).collect()
+/// Returns the metrics that some row has: those that are `asked` for, and those up to a rank.
+pub(super) fn columns(table: &Table, rows: &[Row<'_>], asked: &[Metric], max_rank: u8) -> Vec<Metric> {
+    let has = |metric: Metric| rows.iter().any(|row| row.estimate(metric).is_some());
+    let is_first = table.metrics.first() == COMMANDS.tables[0].metrics.first();
+    let counters = Metric::of_counters(rows.iter().filter(|_| is_first).flat_map(|row| &row.point.lines));
+    let metrics = Metric::with_percentiles(table.metrics, asked).into_iter().chain(counters);
+    metrics.filter(|&metric| (metric.rank <= max_rank || asked.contains(&metric)) && has(metric)).collect()
 }
 
 impl Row<'_> {
-    pub(super) fn estimate(&self, figure: Figure) -> Option<Estimate> {
-        if !figure.is_of_faults() {
-            return self.point.estimate(figure);
+    pub(super) fn estimate(&self, metric: Metric) -> Option<Estimate> {
+        if !metric.is_of_faults() {
+            return self.point.estimate(metric);
         }
-        let values = self.occurrences.iter().filter_map(|&(line, fault)| figure.of_fault(line, fault)).collect();
-        Some(Estimate::of(figure, values)?.trimmed(figure))
+        let values = self.occurrences.iter().filter_map(|&(line, fault)| metric.of_fault(line, fault)).collect();
+        Some(Estimate::of(metric, values)?.trimmed(metric))
     }
 
     /// Returns true for a downtime that lasted until the end of some repetition.
-    pub(super) fn is_lower_bound(&self, figure: Figure) -> bool {
-        self.occurrences.iter().any(|&(line, fault)| figure.has_lasted_after(line, fault))
+    pub(super) fn is_lower_bound(&self, metric: Metric) -> bool {
+        self.occurrences.iter().any(|&(line, fault)| metric.has_lasted_after(line, fault))
     }
 
     /// Returns true if some line has a flag, or a number above zero, at a place.

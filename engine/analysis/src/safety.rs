@@ -1,7 +1,7 @@
 //! The verdict on the validity of a stored run: its safety violations, and the checks that gave no evidence.
 
 use quorumbench_config::spec::ProtocolName;
-use quorumbench_config::spec::figures::void;
+use quorumbench_config::spec::metrics::void;
 use quorumbench_harness::diagnosis::doubts::{WarningKind, WarningSeverity, warning_kinds};
 use quorumbench_harness::diagnosis::warnings::UNCHECKED;
 use quorumbench_harness::results::{PointWarning, StoredRun};

@@ -1,6 +1,6 @@
 //! Confidence intervals of shares that trials estimate, such as the trials that reached every node.
 
-use quorumbench_config::spec::figures::{Figure, ResultKind};
+use quorumbench_config::spec::metrics::{Metric, ResultKind};
 use serde_json::Value as Json;
 
 use super::ratios::student;
@@ -22,20 +22,20 @@ pub struct ShareEstimate {
 
 impl ShareEstimate {
     /// Returns the estimate of a share of the trials of a line, or of a mean of shares over them.
-    pub(super) fn of(figure: Figure, line: &Json) -> Option<Self> {
+    pub(super) fn of(metric: Metric, line: &Json) -> Option<Self> {
         let trials = line[ResultKind::of(line).key]["trials"].as_u64()?;
         let started = trials.saturating_sub(line["reach"]["never_started"].as_u64().unwrap_or_default()).max(1);
-        let value = figure.of(line)?;
-        let [low, high] = if figure.is_share_of_trials {
+        let value = metric.of(line)?;
+        let [low, high] = if metric.is_share_of_trials {
             wilson(value, started as f64)
         } else {
             // Trials that all agree have no spread, but still tell only so much about rare cases among their nodes.
             let [low, high] = wilson(value, started as f64 * line["axes"]["nodes"].as_f64().unwrap_or(1.0));
             let factor = student((started as usize - 1).clamp(1, MAX_FREEDOM), 0.01) / Z95;
-            let margin = figure.half_interval(line).map_or(1.0, |half| half * factor);
+            let margin = metric.half_interval(line).map_or(1.0, |half| half * factor);
             [low.min(value - margin).max(0.0), high.max(value + margin).min(1.0)]
         };
-        let [worst, best] = if figure.more_is_better { [low, high] } else { [high, low] };
+        let [worst, best] = if metric.more_is_better { [low, high] } else { [high, low] };
         Some(Self { value, worst, best, trials })
     }
 
@@ -71,7 +71,7 @@ mod tests {
 
     #[test]
     fn a_share_just_below_its_limit_is_rarely_called_met_however_often_one_looks() {
-        let (figure, limit) = (Figure::known("reached-all"), 0.95);
+        let (metric, limit) = (Metric::known("reached-all"), 0.95);
         let mut prng = Prng::new(1);
         let mut is_called_met = |truth: f64| {
             let (mut trials, mut complete, mut wanted) = (0, 0, 10);
@@ -80,7 +80,7 @@ mod tests {
                 trials = wanted;
                 let line =
                     json!({"epidemic": {"trials": trials}, "reach": {"complete": complete as f64 / trials as f64}});
-                let estimate = ShareEstimate::of(figure, &line).expect("a share");
+                let estimate = ShareEstimate::of(metric, &line).expect("a share");
                 if estimate.worst >= limit || estimate.best < limit {
                     return estimate.worst >= limit;
                 }

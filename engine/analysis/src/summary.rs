@@ -1,6 +1,6 @@
-//! Results as text for a terminal: tables of figures, and warnings.
+//! Results as text for a terminal: tables of metrics, and warnings.
 
-use quorumbench_config::spec::figures::{COMMANDS, Figure};
+use quorumbench_config::spec::metrics::{COMMANDS, Metric};
 use quorumbench_config::text::terminal::wrap;
 use quorumbench_harness::results::StoredRun;
 
@@ -25,8 +25,8 @@ pub struct Summary {
 }
 
 impl Summary {
-    /// Formats a run for `width` columns, which always show the figures that are `asked` for.
-    pub fn of(run: &StoredRun, asked: &[Figure], width: usize) -> Result<Self, BadLine> {
+    /// Formats a run for `width` columns, which always show the metrics that are `asked` for.
+    pub fn of(run: &StoredRun, asked: &[Metric], width: usize) -> Result<Self, BadLine> {
         let mut summary = Self::default();
         for group in &groups(std::slice::from_ref(run))? {
             if group.family.key != COMMANDS.key {
@@ -58,7 +58,7 @@ impl Summary {
 }
 
 /// Returns the plots of a run's curves, and what `--check` has verified.
-pub fn plots_and_checks(run: &StoredRun, asked: &[Figure], width: usize) -> Result<[Vec<String>; 2], BadLine> {
+pub fn plots_and_checks(run: &StoredRun, asked: &[Metric], width: usize) -> Result<[Vec<String>; 2], BadLine> {
     let groups = groups(std::slice::from_ref(run))?;
     let Some(group) = groups.iter().find(|group| group.results().next().is_some()) else {
         return Ok(Default::default());

@@ -6,7 +6,7 @@
 //! known to within `run.precision`, and its p99 to within four times that.
 
 use quorumbench_config::sorting::SharedSort;
-use quorumbench_config::spec::figures::Figure;
+use quorumbench_config::spec::metrics::Metric;
 use quorumbench_config::spec::{MIN_ROUNDS, Point, curve_id};
 use quorumbench_harness::results::StoredRun;
 
@@ -83,7 +83,7 @@ fn precision(step: &Step<'_>) -> f64 {
         return (MIN_ROUNDS as f64 / rounds as f64).sqrt();
     }
     let of = |name: &str| {
-        let estimate = step.point().estimate(Figure::known(name));
+        let estimate = step.point().estimate(Metric::known(name));
         estimate.and_then(|estimate| precision_of(estimate.interval?)).unwrap_or_default()
     };
     of("p50").max(of("p99") / TAIL_ALLOWANCE).min(1.0)

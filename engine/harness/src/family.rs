@@ -6,8 +6,8 @@ use quorumbench_config::bundled::BundledConfig;
 use quorumbench_config::bundled::SUBJECTS;
 use quorumbench_config::installed::Installed;
 use quorumbench_config::spec::checks::conflict::Conflict;
-use quorumbench_config::spec::figures::{FAMILY_KINDS, FAMILY_TABLES, ResultKind, Table};
 use quorumbench_config::spec::keys::FAMILY_KEYS;
+use quorumbench_config::spec::metrics::{FAMILY_KINDS, FAMILY_TABLES, ResultKind, Table};
 use quorumbench_config::spec::{
     CONFLICTS, DESCRIBE, Describe, Key, NOTES, Point, ProtocolInfo, ProtocolName, SETTLING_TIMES, Spec,
     TRIALS_OF_FAMILIES, Trials,

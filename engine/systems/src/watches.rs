@@ -1,9 +1,9 @@
 //! The events of watchers, held against the writes: their delays, and the promises of etcd's API guarantees for watches.
 
 use hdrhistogram::Histogram;
-use quorumbench_config::spec::figures::Requirement;
-use quorumbench_config::spec::figures::Scale::Time;
-use quorumbench_config::spec::figures::{Figure, Needs, Table, less};
+use quorumbench_config::spec::metrics::Requirement;
+use quorumbench_config::spec::metrics::Scale::Time;
+use quorumbench_config::spec::metrics::{Metric, Needs, Table, less};
 use quorumbench_harness::cluster::{RecordedOperation, WatchEvent, WatcherReport};
 use quorumbench_node::measure::histogram;
 use rustc_hash::FxHashMap;
@@ -13,13 +13,13 @@ pub(crate) const TABLES: &[Table] = &[Table {
     title: "From a write to each watcher",
     legend: &[],
     needs: Needs::Own(&HAS_WATCHERS),
-    figures: FIGURES,
+    metrics: METRICS,
 }];
 
 const HAS_WATCHERS: Requirement = Requirement { text: "etcd.watchers", is_met: |point| point.watchers() > 0 };
 
 #[rustfmt::skip]
-const FIGURES: &[Figure] = &[
+const METRICS: &[Metric] = &[
     less("watch-p50", "/system/watch/delay_ns/p50", Time, "median time from sending a write until a watcher has it")
         .rank(0).compared(),
     less("watch-p99", "/system/watch/delay_ns/p99", Time, "p99 of the time from sending a write until a watcher has it")

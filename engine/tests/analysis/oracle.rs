@@ -298,15 +298,15 @@ impl Oracle {
     }
 
     fn is_stored(&self, cell: &Json) -> Result<(), Lie> {
-        let (figure, lines) = (cell["figure"].as_str().expect("a name"), self.repetitions(cell));
-        let values = || lines.iter().filter_map(|line| value(figure, line));
+        let (metric, lines) = (cell["figure"].as_str().expect("a name"), self.repetitions(cell));
+        let values = || lines.iter().filter_map(|line| value(metric, line));
         let range = [values().fold(f64::INFINITY, f64::min), values().fold(0.0, f64::max)];
-        let interval = (values().count() > 1 && !SUMS.contains(&figure)).then_some(range);
+        let interval = (values().count() > 1 && !SUMS.contains(&metric)).then_some(range);
         // The interval of trials is not that of the repetitions.
         let has_trials = lines[0].get("commands").is_none();
         let is_true =
-            json!(combined(figure, lines)) == cell["value"] && (has_trials || json!(interval) == cell["interval"]);
-        is_true.then_some(()).ok_or_else(|| format!("{cell} is not {:?}, {interval:?}", combined(figure, lines)))
+            json!(combined(metric, lines)) == cell["value"] && (has_trials || json!(interval) == cell["interval"]);
+        is_true.then_some(()).ok_or_else(|| format!("{cell} is not {:?}, {interval:?}", combined(metric, lines)))
     }
 
     fn has_stored_size(&self, problem: &Json) -> Result<(), Lie> {
@@ -343,11 +343,11 @@ const OUTAGES: [&str; 4] = ["lasting_outage", "outage", "cut_off", "other_outage
 const SUMS: [&str; 2] = ["errors", "disagreements"];
 
 /// Returns a figure over the repetitions of a point.
-fn combined(figure: &str, lines: &[Json]) -> Option<f64> {
-    let mut values: Vec<f64> = lines.iter().filter_map(|line| value(figure, line)).collect();
+fn combined(metric: &str, lines: &[Json]) -> Option<f64> {
+    let mut values: Vec<f64> = lines.iter().filter_map(|line| value(metric, line)).collect();
     values.sort_by(f64::total_cmp);
     let median = values.get(values.len() / 2)?.midpoint(values[(values.len() - 1) / 2]);
-    Some(if SUMS.contains(&figure) { values.iter().sum() } else { median })
+    Some(if SUMS.contains(&metric) { values.iter().sum() } else { median })
 }
 
 /// Returns whether an open loop got less than a share of its answers in the window.
@@ -374,13 +374,13 @@ fn has_loss_or_violation(line: &Json) -> bool {
 }
 
 /// Returns a figure of a line; infinite for a time if nothing was answered.
-fn value(figure: &str, line: &Json) -> Option<f64> {
+fn value(metric: &str, line: &Json) -> Option<f64> {
     let is_void = line["completed_per_s"] == 0.0 || line["response_ns"]["count"] == 0;
-    match figure {
+    match metric {
         "throughput" => line["completed_per_s"].as_f64(),
         "errors" => line["errors"].as_f64(),
-        "p50" | "p99" => line["response_ns"][figure].as_f64().or(is_void.then_some(f64::INFINITY)),
-        "read-p50" | "read-p99" => line["operations"]["each"]["read"]["response_ns"][&figure["read-".len()..]].as_f64(),
+        "p50" | "p99" => line["response_ns"][metric].as_f64().or(is_void.then_some(f64::INFINITY)),
+        "read-p50" | "read-p99" => line["operations"]["each"]["read"]["response_ns"][&metric["read-".len()..]].as_f64(),
         "staleness" => line["staleness_ns"]["p50"]
             .as_f64()
             .or((is_void && line.get("staleness_ns").is_some()).then_some(f64::INFINITY)),

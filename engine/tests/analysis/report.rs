@@ -74,7 +74,7 @@ fn a_sweep_is_drawn_as_it_was_stored() {
     assert_eq!(sections(&report), expected, "what there is, and nothing else");
 
     let lines = lines(dir);
-    let [figure] = &section(&report, "latency").figures[..] else { panic!("one metric") };
+    let [figure] = &section(&report, "latency").charts[..] else { panic!("one metric") };
     assert_eq!(names(figure), ["echo (baseline)", "raft", "zab"]);
     assert_eq!(figure.legend.iter().map(|key| key.dash).collect::<Vec<_>>(), [1, 0, 3], "each has its own dashes");
     let colours = |legend: &[LegendEntry]| legend.iter().map(|key| key.colour).collect::<Vec<_>>();
@@ -103,7 +103,7 @@ fn a_sweep_is_drawn_as_it_was_stored() {
 fn percentiles_are_those_of_the_lines() {
     let ran = sweep();
     let report = report(&[&ran.finished.dir]);
-    let [figure] = &section(&report, "percentiles").figures[..] else { panic!("one metric") };
+    let [figure] = &section(&report, "percentiles").charts[..] else { panic!("one metric") };
     assert_eq!(names(figure).len(), 6, "a line a point");
     let all = drawn(&figure.charts[0]);
     for line in lines(&ran.finished.dir) {
@@ -120,7 +120,7 @@ fn percentiles_are_those_of_the_lines() {
 fn events_are_marked_at_their_time() {
     let ran = failover();
     let report = report(&[&ran.finished.dir]);
-    let [figure] = &section(&report, "timeline").figures[..] else { panic!("one metric") };
+    let [figure] = &section(&report, "timeline").charts[..] else { panic!("one metric") };
     assert_eq!(names(figure), ["raft", "zab"]);
     let ([throughput, p99], []) = figure.charts.as_chunks::<2>() else { panic!("two plots of two rows") };
     let expected: Vec<(f64, String)> = lines(&ran.finished.dir)
@@ -161,7 +161,7 @@ fn events_are_marked_at_their_time() {
 fn loops_of_both_kinds_never_share_a_chart() {
     let ran = loops();
     let report = report(&[&ran.finished.dir]);
-    let figures = &section(&report, "percentiles").figures;
+    let figures = &section(&report, "percentiles").charts;
     let titles: Vec<&str> = figures.iter().map(|figure| figure.title.as_str()).collect();
     assert_eq!(titles, ["Open loop", "Closed loop"]);
     assert!(figures.iter().all(|figure| figure.charts[0].series.len() == 4));
@@ -184,7 +184,7 @@ fn gossip_stands_beside_its_theory() {
     let report = report(&[&ran.finished.dir]);
     assert_eq!(sections(&report), ["answer", "epidemics", "coverage", "sweep", "rounds", "config", "host", "doctor"]);
     let lines = lines(&ran.finished.dir);
-    let [figure] = &section(&report, "rounds").figures[..] else { panic!("one metric") };
+    let [figure] = &section(&report, "rounds").charts[..] else { panic!("one metric") };
     assert_eq!(names(figure), ["push", "pull", "push: theory", "pull: theory"]);
     let measured = stored(&lines, "/axes/nodes", "/epidemic/rounds_last/mean");
     assert_eq!(drawn(&figure.charts[0]), measured);
@@ -192,7 +192,7 @@ fn gossip_stands_beside_its_theory() {
     assert_eq!(theory.len(), 3);
     assert!(theory.iter().all(|&rounds| lines.iter().any(|line| line["epidemic"]["theory"]["rounds_last"] == rounds)));
 
-    let [figure] = &section(&report, "coverage").figures[..] else { panic!("one metric") };
+    let [figure] = &section(&report, "coverage").charts[..] else { panic!("one metric") };
     assert_eq!(figure.legend.len(), 6);
     let curve: Vec<f64> =
         lines[0]["epidemic"]["curve"].as_array().expect("a curve").iter().filter_map(Json::as_f64).collect();
@@ -324,7 +324,7 @@ fn the_report_ends_with_the_doctors_findings() {
 fn several_runs_stand_side_by_side() {
     let (one, other) = (sweep(), sweep());
     let report = report(&[&one.finished.dir, &other.finished.dir]);
-    let figures = &section(&report, "latency").figures;
+    let figures = &section(&report, "latency").charts;
     let lines: usize = figures.iter().map(|figure| figure.legend.len()).sum();
     assert_eq!(lines, 6, "a line a run and protocol");
     assert_eq!(report.document().asked.len(), 2);
@@ -436,8 +436,7 @@ fn library_mentions() -> usize {
 fn every_chart_is_an_svg_with_its_lines() {
     for ran in [sweep(), failover(), gossip()] {
         let report = report(&[&ran.finished.dir]);
-        let figures: Vec<&ChartGroup> =
-            report.document().sections.iter().flat_map(|section| &section.figures).collect();
+        let figures: Vec<&ChartGroup> = report.document().sections.iter().flat_map(|section| &section.charts).collect();
         let (bars, charts): (Vec<_>, Vec<_>) = report
             .charts()
             .into_iter()

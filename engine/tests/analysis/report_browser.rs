@@ -169,7 +169,7 @@ fn every_kind_of_run_is_drawn_as_it_was_described() {
         let mut sections = described.document().sections.clone();
         sections.sort_by_key(|section| !leading.contains(&section.id));
         let charts: Vec<&Chart> =
-            sections.iter().flat_map(|section| &section.figures).flat_map(|figure| &figure.charts).collect();
+            sections.iter().flat_map(|section| &section.charts).flat_map(|figure| &figure.charts).collect();
         page.wait(DRAWN, &planned(&charts));
         let ids: Vec<&str> = sections.iter().map(|section| section.id).collect();
         assert_eq!(page.ask("[...document.querySelectorAll('section')].map((section) => section.id)"), json!(ids));
@@ -366,7 +366,7 @@ fn values_are_those_of_the_lines() {
     let shown = shown.as_str().expect("text");
     assert!(shown.contains("echo (baseline)") && shown.contains("rate=100"), "{shown}");
     let document = report(&[&ran.finished.dir]).document().clone();
-    let dot = &document.sections[2].figures[0].charts[0].series[0].dots[0];
+    let dot = &document.sections[2].charts[0].charts[0].series[0].dots[0];
     assert!(shown.contains(&dot.x.to_string()), "{shown}: {}", dot.x);
     page.press("Escape");
     page.wait("document.getElementById('hover').hidden", &json!(true));

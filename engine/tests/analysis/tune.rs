@@ -233,9 +233,9 @@ impl Bench for Rumors {
         let copies: f64 = trial.settings.get("copies").expect("it is set").parse().expect("a number");
         let mut prng = Prng::new(trial.seed);
         let mut noisy = |value: f64| value * (1.0 + 0.2 * (2.0 * prng.unit() - 1.0) / (trials as f64).sqrt());
-        let figures = [("traffic", copies), ("residue", (-copies).exp()), ("rounds_mean", 20.0 - copies / 2.0)];
-        let figures = figures.map(|(name, value)| (name.to_owned(), noisy(value))).into();
-        Ok(Observation { figures, ..Observation::default() })
+        let metrics = [("traffic", copies), ("residue", (-copies).exp()), ("rounds_mean", 20.0 - copies / 2.0)];
+        let metrics = metrics.map(|(name, value)| (name.to_owned(), noisy(value))).into();
+        Ok(Observation { metrics, ..Observation::default() })
     }
 }
 

@@ -130,16 +130,16 @@ fn ratios_are_those_to_the_baselines(point: &PointRecord, points: &[PointRecord]
     let Some(baseline) = point.baseline else { return };
     let echo = [baseline.echo_throughput_ratio, baseline.echo_p50_ratio, baseline.echo_p99_ratio];
     let star = [baseline.star_throughput_ratio, baseline.star_p50_ratio, baseline.star_p99_ratio];
-    let figures = |of: &PointRecord| [of.completed_per_s, of.response_ns.p50 as f64, of.response_ns.p99 as f64];
+    let metrics = |of: &PointRecord| [of.completed_per_s, of.response_ns.p50 as f64, of.response_ns.p99 as f64];
     for (name, ratios) in [("echo", echo), ("star", star)] {
         let is_it =
             |other: &&PointRecord| other.axis("protocol") == name && other.axis("machine") == point.axis("machine");
-        let theirs = figures(points.iter().find(is_it).expect("the baseline ran"));
+        let theirs = metrics(points.iter().find(is_it).expect("the baseline ran"));
         let is_slow = point
             .warnings
             .iter()
             .any(|warning| warning.to_string().starts_with(&format!("slow_floor: the baseline {name} ")));
-        let expected = [0, 1, 2].map(|at| (!is_slow && protocol != name).then(|| figures(point)[at] / theirs[at]));
+        let expected = [0, 1, 2].map(|at| (!is_slow && protocol != name).then(|| metrics(point)[at] / theirs[at]));
         assert_eq!(ratios, expected, "{protocol} to {name}");
     }
 }

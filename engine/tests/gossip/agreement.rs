@@ -1,4 +1,4 @@
-//! The two implementations of gossip agree in every figure, under all rules: the rules applied to a whole population, and
+//! The two implementations of gossip agree in every metric, under all rules: the rules applied to a whole population, and
 //! separate state machines that exchange messages.
 
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -139,10 +139,10 @@ fn variants() -> Vec<Gossip> {
     .concat()
 }
 
-/// A figure to compare, for the trials that have it.
-type Figure = (&'static str, fn(&EpidemicTrial) -> Option<f64>);
+/// A metric to compare, for the trials that have it.
+type Metric = (&'static str, fn(&EpidemicTrial) -> Option<f64>);
 
-const FIGURES: [Figure; 5] = [
+const METRICS: [Metric; 5] = [
     ("control", |trial| Some(trial.control as f64 / NODES as f64)),
     ("residue", |trial| {
         Some(1.0 - over(trial, |each| each.reached() + each.down) as f64 / updates(trial) / NODES as f64)
@@ -193,13 +193,13 @@ fn apart(one: &[f64], other: &[f64]) -> Option<f64> {
     (difference > 1e-12).then(|| difference / (one_error + other_error).sqrt())
 }
 
-/// Returns the figure with the largest difference, and that difference.
+/// Returns the metric with the largest difference, and that difference.
 fn difference(population: &[EpidemicTrial], machines: &[EpidemicTrial]) -> (&'static str, f64) {
-    let apart_in = |(name, of): Figure| {
+    let apart_in = |(name, of): Metric| {
         let values = |trials: &[EpidemicTrial]| trials.iter().filter_map(of).collect::<Vec<_>>();
         (name, apart(&values(population), &values(machines)).unwrap_or(0.0))
     };
-    FIGURES.map(apart_in).into_iter().max_by(|one, other| one.1.total_cmp(&other.1)).expect("figures")
+    METRICS.map(apart_in).into_iter().max_by(|one, other| one.1.total_cmp(&other.1)).expect("figures")
 }
 
 /// Calls `each` for every item on two threads, the number of cores of a small machine.
@@ -223,8 +223,8 @@ fn agree(trials: u64, each: usize) {
     let variants: Vec<_> = variants.into_iter().step_by(each).collect();
     let furthest = AtomicUsize::new(0);
     for_each(&variants, |gossip| {
-        let (figure, errors) = difference(&over_a_population(gossip, trials), &among_machines(gossip, trials));
-        println!("{errors:.1} standard errors apart in {figure}: {gossip:?}");
+        let (metric, errors) = difference(&over_a_population(gossip, trials), &among_machines(gossip, trials));
+        println!("{errors:.1} standard errors apart in {metric}: {gossip:?}");
         furthest.fetch_max((errors * 1000.0) as usize, Ordering::Relaxed);
     });
     let furthest = furthest.into_inner() as f64 / 1000.0;
@@ -287,8 +287,8 @@ fn a_wrong_rule_is_noticed() {
     ];
     let pairs: Vec<_> = pairs.into_iter().step_by(if cfg!(debug_assertions) { 4 } else { 1 }).collect();
     for_each(&pairs, |(right, wrong)| {
-        let (figure, errors) = difference(&over_a_population(&rule(right), 400), &among_machines(&rule(wrong), 400));
-        assert!(errors > 1.5 * MAX_ERRORS, "{wrong} for {right} shows by {errors:.1} standard errors of {figure} only");
+        let (metric, errors) = difference(&over_a_population(&rule(right), 400), &among_machines(&rule(wrong), 400));
+        assert!(errors > 1.5 * MAX_ERRORS, "{wrong} for {right} shows by {errors:.1} standard errors of {metric} only");
     });
 }
 

@@ -58,9 +58,9 @@ fn is_table(gossip: &str, trials: usize, rows: &[[&str; 3]]) {
     let ks: Vec<_> = (1..=rows.len()).collect();
     let measured = epidemics("1000", &format!("{gossip}, k = {ks:?}, trials = {trials}"));
     for ((k, row), printed) in (1..).zip(&measured).zip(rows) {
-        let figures = [("s", &row.residue), ("m", &row.traffic), ("t_last", &row.rounds_last)];
-        for ((what, figure), printed) in figures.into_iter().zip(printed).filter(|(_, printed)| !printed.is_empty()) {
-            agrees(&format!("{gossip}, k = {k}, {what}"), figure, printed);
+        let metrics = [("s", &row.residue), ("m", &row.traffic), ("t_last", &row.rounds_last)];
+        for ((what, metric), printed) in metrics.into_iter().zip(printed).filter(|(_, printed)| !printed.is_empty()) {
+            agrees(&format!("{gossip}, k = {k}, {what}"), metric, printed);
         }
     }
 }

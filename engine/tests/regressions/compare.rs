@@ -4,7 +4,8 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
 
-use quorumbench_analysis::compare::{Comparison, ComparisonVerdict, Design, Metric, Terms, judge};
+use quorumbench_analysis::compare::{Comparison, ComparisonVerdict, Design, Terms, judge};
+use quorumbench_config::spec::metrics::Metric;
 use quorumbench_harness::results::StoredRun;
 use quorumbench_protocols::Prng;
 use serde_json::{Value as Json, json};

@@ -70,9 +70,9 @@ fn draw(prng: &mut Prng, family: &str) -> String {
     if family != "bank" {
         config += pick(prng, &["", "load.timeout = '300ms'\n"]);
     }
-    let figure = pick(prng, &["", "'p50'", "'p99', 'throughput'", "'no-service', 'errors'"]);
-    if !figure.is_empty() {
-        let _ = writeln!(config, "question = {{ figures = [{figure}], by = ['{axis}', 'rate'] }}");
+    let metric = pick(prng, &["", "'p50'", "'p99', 'throughput'", "'no-service', 'errors'"]);
+    if !metric.is_empty() {
+        let _ = writeln!(config, "question = {{ figures = [{metric}], by = ['{axis}', 'rate'] }}");
     }
     let mut kinds = vec!["kill", "kill", "final kill", "final kill", "pause", "partition", "slow-link", "slow-disk"];
     kinds.extend([

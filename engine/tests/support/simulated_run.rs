@@ -98,8 +98,8 @@ impl SimulatedRun {
     }
 
     /// Returns the values of a figure's cells, in their order.
-    pub fn values(&self, figure: &str) -> Vec<f64> {
-        self.cells().iter().filter(|cell| cell["figure"] == figure).filter_map(|cell| cell["value"].as_f64()).collect()
+    pub fn values(&self, metric: &str) -> Vec<f64> {
+        self.cells().iter().filter(|cell| cell["figure"] == metric).filter_map(|cell| cell["value"].as_f64()).collect()
     }
 
     /// Returns a number of each stored line, by its JSON pointer.

@@ -2,7 +2,7 @@
 
 use std::env;
 
-use quorumbench_config::spec::figures::{Figure, ResultKind};
+use quorumbench_config::spec::metrics::{Metric, ResultKind};
 use quorumbench_config::spec::{MAX_ROUNDS, ProtocolName};
 use quorumbench_harness::diagnosis::doubts::{Telling, warning_kinds};
 use quorumbench_harness::diagnosis::warnings::BUSY_MACHINE;
@@ -12,7 +12,7 @@ use serde_json::Value as Json;
 use super::caveats::{Basis, Caveat, Inequality};
 use super::cells::Row;
 use super::comparisons::{Compared, Study};
-use super::findings::{IGNORE_BUSY, Metric};
+use super::findings::{IGNORE_BUSY, MetricName};
 use super::{IGNORED, assumptions};
 use crate::conditions::{Conditions, partial_settings};
 use crate::curves::Curve;
@@ -32,9 +32,9 @@ pub(super) fn of(run: &StoredRun, groups: &[Group], compared: &Compared<'_>, is_
     let trials = || lines().filter_map(|line| line[ResultKind::of(line).key]["trials"].as_u64());
     let has_auto_repetitions = points().any(|point| point.has_auto_repetitions);
     let rows = if has_auto_repetitions { compared.precisions() } else { Vec::new() };
-    let by_figure = grouped(&rows, |(figure, ..)| figure.name).into_iter();
-    let precisions: Vec<(Metric, f64)> =
-        by_figure.map(|(_, rows)| (Metric(rows[0].0), rows.iter().map(|row| row.2).fold(0.0, f64::max))).collect();
+    let by_metric = grouped(&rows, |(metric, ..)| metric.name).into_iter();
+    let precisions: Vec<(MetricName, f64)> =
+        by_metric.map(|(_, rows)| (MetricName(rows[0].0), rows.iter().map(|row| row.2).fold(0.0, f64::max))).collect();
     let is_short = precisions.iter().any(|&(_, it)| Some(it) > run.manifest["spec"]["run"]["precision"].as_f64());
     let ignored = run.manifest[IGNORED].as_array().into_iter().flatten().filter_map(Json::as_str);
 
@@ -128,7 +128,7 @@ pub(super) fn inequalities(run: &StoredRun, groups: &[Group], compared: &Compare
         };
         if asked().flat_map(|cells| &cells.rows).any(compares_quic) {
             let asks_for_cpu =
-                compared.studies.iter().flat_map(Study::asked).any(|cells| cells.figure.name.ends_with("cpu"));
+                compared.studies.iter().flat_map(Study::asked).any(|cells| cells.metric.name.ends_with("cpu"));
             found.extend(unrealistic_links(&points, asks_for_cpu));
         }
     }
@@ -188,14 +188,14 @@ fn ignored_conditions(group: &Group, points: &[&Point]) -> Vec<Inequality> {
     grouped(partial, lacking).into_iter().map(inequality).collect()
 }
 
-/// Returns the mean share of the cores that other programs took, if it leaves no figure of this run to believe. Faults, counts and long
+/// Returns the mean share of the cores that other programs took, if it leaves no metric of this run to believe. Faults, counts and long
 /// delays do not depend on it, and a running cluster on this machine is such a program itself.
 pub(super) fn too_busy(groups: &[Group], compared: &Compared<'_>) -> Option<f64> {
-    let figure = compared.studies.first()?.asked()[0].figure;
+    let metric = compared.studies.first()?.asked()[0].metric;
     let group = groups.iter().find(|group| group.results().next().is_some())?;
     let has_endpoints = |point: &Point| !point.lines[0]["system"]["endpoints"][0].is_null();
-    let is_cpu_bound = |point: &Point| point.is_closed() || point.value(Figure::known("p50")) < Some(MAX_CPU_BOUND_NS);
-    let is_sensitive = !figure.is_of_faults() && !figure.is_count() && group.points.iter().any(is_cpu_bound);
+    let is_cpu_bound = |point: &Point| point.is_closed() || point.value(Metric::known("p50")) < Some(MAX_CPU_BOUND_NS);
+    let is_sensitive = !metric.is_of_faults() && !metric.is_count() && group.points.iter().any(is_cpu_bound);
     let is_exempt = group.points.iter().any(|point| point.is_simulated() || has_endpoints(point));
     let share = mean_interference(group);
     (is_sensitive && !is_exempt && share >= MAX_INTERFERENCE && env::var_os(IGNORE_BUSY).is_none()).then_some(share)
@@ -283,7 +283,7 @@ const MAX_JUMBO_BYTES: f64 = 9000.0;
 const MIN_LONG_WINDOW_NS: f64 = 1e9;
 /// The mean share from which interference counts. The kernel's ticks alone make up some percent in short windows.
 const MIN_INTERFERENCE: f64 = 0.15;
-/// The mean share from which a run has no figures.
+/// The mean share from which a run has no metrics.
 const MAX_INTERFERENCE: f64 = 0.3;
 /// The median latency up to which waiting for a core can dominate it.
 const MAX_CPU_BOUND_NS: f64 = 10e6;

@@ -6,7 +6,7 @@ use quorumbench_config::sorting::SharedSort;
 use quorumbench_harness::results::Coordinates;
 
 use super::contest::{Choice, Contest, Outcome, always_level};
-use super::findings::{Alternative, Best, Candidate, Metric, ObstacleKind, Relation, Value};
+use super::findings::{Alternative, Best, Candidate, MetricName, ObstacleKind, Relation, Value};
 use super::ranking::cost;
 use super::remarks::{self, passed_over};
 use crate::evidence::Evidence;
@@ -67,7 +67,7 @@ fn finding(choice: Choice<'_>) -> Best {
     let mut others = outcomes.iter().flat_map(|outcome| outcome.ranking.others());
     let only = if let [only] = outcomes { Some(*only) } else { None };
     Best {
-        metric: Metric(contest.metrics[0].figure),
+        metric: MetricName(contest.metrics[0].metric),
         part: contest.metrics[0].layout.part.clone(),
         conditions: choice.conditions.iter().map(|axis| axis.name.clone()).collect(),
         obstacle: choice.obstacle(),
@@ -104,14 +104,18 @@ fn tied_within(choice: &Choice<'_>) -> f64 {
     tied.map(|(_, it)| if let Evidence::Same(within) = it.evidence { within } else { 0.0 }).fold(0.0, f64::max)
 }
 
-fn extremes(choice: &Choice<'_>) -> Vec<(Metric, [Value; 2])> {
+fn extremes(choice: &Choice<'_>) -> Vec<(MetricName, [Value; 2])> {
     let cells = choice.outcomes.iter().filter_map(|outcome| choice.contest.cell_at(outcome, &choice.at));
     choice.contest.extremes(&cells.map(|cell| cell.point).collect::<Vec<_>>())
 }
 
-fn values(Choice { contest, at, .. }: &Choice<'_>, outcome: &Outcome<'_>) -> Vec<(Metric, Value)> {
+fn values(Choice { contest, at, .. }: &Choice<'_>, outcome: &Outcome<'_>) -> Vec<(MetricName, Value)> {
     let point = contest.cell_at(outcome, at).unwrap_or_else(|| outcome.first()).point;
-    contest.metrics.iter().filter_map(|cells| Some((Metric(cells.figure), cells.of_point(point)?.found()))).collect()
+    contest
+        .metrics
+        .iter()
+        .filter_map(|cells| Some((MetricName(cells.metric), cells.of_point(point)?.found())))
+        .collect()
 }
 
 fn runner_up(contest: &Contest<'_>, outcome: &Outcome<'_>) -> Option<Candidate> {
@@ -126,10 +130,10 @@ fn runner_up(contest: &Contest<'_>, outcome: &Outcome<'_>) -> Option<Candidate> 
 }
 
 fn better_than_nearest(contest: &Contest<'_>, outcome: &Outcome<'_>) -> Option<Alternative> {
-    let (nearest, figure) = (outcome.obstacle()?, contest.metrics[0].figure);
+    let (nearest, metric) = (outcome.obstacle()?, contest.metrics[0].metric);
     let alike =
         outcome.ranking.ruled_out.iter().filter(|(_, it)| it.doubt == nearest.doubt && it.missed_conditions == 0);
-    let (cell, _) = alike.min_by(|a, b| cost(figure, a.0.size()).total_cmp(&cost(figure, b.0.size())))?;
+    let (cell, _) = alike.min_by(|a, b| cost(metric, a.0.size()).total_cmp(&cost(metric, b.0.size())))?;
     let at = contest.place(cell);
     (!outcome.level.contains(&at)).then(|| Alternative {
         at,

@@ -2,7 +2,7 @@
 
 use serde::Serialize;
 
-use super::findings::Metric;
+use super::findings::MetricName;
 use crate::conditions::Conditions;
 use crate::places::{Place, Scope};
 
@@ -50,7 +50,7 @@ pub(super) struct Basis {
     pub(super) most_trials: Option<u64>,
     pub(super) has_auto_repetitions: bool,
     /// With `repetitions = "auto"`, the share to within which the ratios of each metric are known.
-    pub(super) precisions: Vec<(Metric, f64)>,
+    pub(super) precisions: Vec<(MetricName, f64)>,
     /// True if the budget ended before those reached `run.precision`.
     pub(super) ran_out_of_budget: bool,
     /// The settings that overrides have left without effect.

@@ -1,10 +1,10 @@
-//! The cells of an answer: a figure for each value of the compared axis, in a row for each setting of all other axes.
+//! The cells of an answer: a metric for each value of the compared axis, in a row for each setting of all other axes.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use quorumbench_config::sorting::{InsertAll, SharedSort};
 use quorumbench_config::spec::Question;
-use quorumbench_config::spec::figures::{Figure, ResultKind};
+use quorumbench_config::spec::metrics::{Metric, ResultKind};
 use quorumbench_config::text::joined;
 use quorumbench_harness::diagnosis::doubts::{Doubt, ENDLESS, LOWER_BOUNDS, WarningKind, WarningSeverity};
 use quorumbench_harness::results::{Coordinates, WORLD};
@@ -21,9 +21,9 @@ use crate::max_throughput::MAX_THROUGHPUT;
 use crate::places::{axis_text, coordinate};
 use crate::points::{Group, LED_BY, LOAD, Point, Varied, contenders, setting_text};
 
-/// The cells of one figure.
+/// The cells of one metric.
 pub(crate) struct Cells<'a> {
-    pub(crate) figure: Figure,
+    pub(crate) metric: Metric,
     pub(super) layout: Layout<'a>,
     /// Rows under all conditions. Only those with the fixed ones are shown.
     pub(super) rows: Vec<Row<'a>>,
@@ -46,7 +46,7 @@ pub(crate) struct Row<'a> {
     pub cells: Vec<Cell<'a>>,
 }
 
-/// A figure of one point.
+/// A metric of one point.
 #[derive(Clone)]
 pub(crate) struct Cell<'a> {
     /// The point's values on the compared axes.
@@ -69,11 +69,11 @@ impl<'a> Cells<'a> {
     pub(super) fn along(&self, axes: &[&'a Varied]) -> Self {
         let known: BTreeMap<&Coordinates, &Cell<'a>> = self.all().map(|cell| (&cell.point.at, cell)).insert_all();
         let cell_of =
-            |point: &'a Point| known.get(&point.at).map_or_else(|| Cell::of(point, self.figure), |&it| it.clone());
+            |point: &'a Point| known.get(&point.at).map_or_else(|| Cell::of(point, self.metric), |&it| it.clone());
         Self {
             comparisons: self.comparisons,
             is_tolerated: self.is_tolerated,
-            ..self.layout.along(axes).cells_of(self.figure, &cell_of)
+            ..self.layout.along(axes).cells_of(self.metric, &cell_of)
         }
     }
 
@@ -109,15 +109,15 @@ impl<'a> Cells<'a> {
 
     /// Returns true for times without service that are only the gaps between arrivals.
     pub(super) fn is_chance(&self) -> bool {
-        self.figure.name == DOWNTIME && self.all().all(|cell| cell.extent == Some(Extent::NoOutage))
+        self.metric.name == DOWNTIME && self.all().all(|cell| cell.extent == Some(Extent::NoOutage))
     }
 
     /// Returns true for times without service that are hardly longer than every command takes at some point.
     /// The limit is twice the highest p50. Without a question, settings are not ranked by such a downtime.
     pub(super) fn is_negligible(&self) -> bool {
-        let [_, slowest] = bounds(self.all().filter_map(|cell| cell.point.value(Figure::known("p50"))));
+        let [_, slowest] = bounds(self.all().filter_map(|cell| cell.point.value(Metric::known("p50"))));
         let is_short = |cell: &Cell<'_>| cell.obstacle.is_none() && cell.size() < 2.0 * slowest;
-        self.figure.name == DOWNTIME && self.all().all(is_short)
+        self.metric.name == DOWNTIME && self.all().all(is_short)
     }
 
     /// Returns the compared axis, if its values are amounts rather than candidates.
@@ -143,7 +143,7 @@ impl<'a> Cells<'a> {
 
     /// Returns words such as `Median response time (p50) by protocol`.
     pub(crate) fn title(&self) -> String {
-        let (name, definition) = (self.figure.label(), self.figure.definition);
+        let (name, definition) = (self.metric.label(), self.metric.definition);
         let axes: Vec<&str> = self.layout.compared.iter().map(|axis| axis_text(&axis.name)).collect();
         let by = if axes.is_empty() { String::new() } else { format!("by {}", joined(&axes, "and")) };
         let subject = if name == MAX_THROUGHPUT.name {
@@ -179,13 +179,13 @@ impl<'a> Row<'a> {
 }
 
 impl<'a> Cell<'a> {
-    pub(super) fn of(point: &'a Point, figure: Figure) -> Self {
-        let (estimate, mut doubts) = (point.estimate(figure), point.doubts(figure));
+    pub(super) fn of(point: &'a Point, metric: Metric) -> Self {
+        let (estimate, mut doubts) = (point.estimate(metric), point.doubts(metric));
         // An SLO also judges an outage that no fault began, but that is not part of the value.
-        if !point.lines.iter().any(|line| figure.has_lasted(line)) {
+        if !point.lines.iter().any(|line| metric.has_lasted(line)) {
             doubts.retain(|doubt| doubt.kind.code != ENDLESS);
         }
-        let extent = if figure.name == DOWNTIME { extent_of_downtime(point) } else { None };
+        let extent = if metric.name == DOWNTIME { extent_of_downtime(point) } else { None };
         Self { name: String::new(), point, estimate, doubts, is_bound: false, extent, obstacle: None }
     }
 
@@ -204,11 +204,11 @@ impl<'a> Cell<'a> {
     }
 
     /// Returns true if the trials had no case among their nodes, but would expect fewer than five at the `other` share.
-    pub(super) fn is_zero_by_chance(&self, figure: Figure, other: &Estimate) -> bool {
+    pub(super) fn is_zero_by_chance(&self, metric: Metric, other: &Estimate) -> bool {
         let cases =
             |line: &Json| Some(line[ResultKind::of(line).key]["trials"].as_f64()? * line["axes"]["nodes"].as_f64()?);
         let cases: Option<f64> = self.point.lines.iter().map(cases).sum();
-        let is_only_zero = figure.is_share() && figure.is_mean() && self.value() == 0.0 && other.value > 0.0;
+        let is_only_zero = metric.is_share() && metric.is_mean() && self.value() == 0.0 && other.value > 0.0;
         is_only_zero && cases.is_some_and(|cases| cases * other.value < 5.0)
     }
 
@@ -273,7 +273,7 @@ pub(super) struct Layout<'a> {
     pub(super) compared: Vec<&'a Varied>,
     /// Conditions of which each setting is shown.
     pub(super) across: Vec<&'a Varied>,
-    /// Conditions of which one setting is shown: that of the best point, or else the last that has a figure.
+    /// Conditions of which one setting is shown: that of the best point, or else the last that has a metric.
     pub(super) fixed: Vec<&'a Varied>,
     /// The other axes that have an effect of their own. Those that the question combines stand together.
     pub(super) others: Vec<Vec<&'a Varied>>,
@@ -286,7 +286,7 @@ const MEMORY: &str = "mem";
 const PLAIN_WORDS: [&str; 9] = ["true", "false", "none", "off", "on", "auto", "all", "any", "never"];
 /// The largest share of the repetitions by which noise may hit one candidate more often than another.
 const MAX_UNEQUAL_SHARE: f64 = 0.5;
-/// Most cells of a figure if the config does not name the axes.
+/// Most cells of a metric if the config does not name the axes.
 const MAX_CELLS: usize = 24;
 
 impl<'a> Layout<'a> {
@@ -360,16 +360,16 @@ impl<'a> Layout<'a> {
         if kept.is_empty() { self.points.clone() } else { kept }
     }
 
-    pub(super) fn cells(&self, figure: Figure, limits: Option<&Limits>) -> Cells<'a> {
-        let cell_of = |point| Cell { obstacle: obstacles::of(point, figure, limits), ..Cell::of(point, figure) };
-        let is_limited = limits.is_some_and(|limits| limits.figures().any(|it| it == figure));
+    pub(super) fn cells(&self, metric: Metric, limits: Option<&Limits>) -> Cells<'a> {
+        let cell_of = |point| Cell { obstacle: obstacles::of(point, metric, limits), ..Cell::of(point, metric) };
+        let is_limited = limits.is_some_and(|limits| limits.metrics().any(|it| it == metric));
         Cells {
-            is_tolerated: is_limited && figure.is_share() && !figure.more_is_better,
-            ..self.cells_of(figure, &cell_of)
+            is_tolerated: is_limited && metric.is_share() && !metric.more_is_better,
+            ..self.cells_of(metric, &cell_of)
         }
     }
 
-    pub(super) fn cells_of(&self, figure: Figure, cell_of: &dyn Fn(&'a Point) -> Cell<'a>) -> Cells<'a> {
+    pub(super) fn cells_of(&self, metric: Metric, cell_of: &dyn Fn(&'a Point) -> Cell<'a>) -> Cells<'a> {
         let conditions = [&self.fixed[..], &self.across].concat();
         let ranks = |point: &Point| -> Vec<Option<usize>> {
             conditions.iter().map(|axis| point.at.contains_key(&axis.name).then(|| axis.rank(point))).collect()
@@ -403,7 +403,7 @@ impl<'a> Layout<'a> {
         for (index, row) in rows.iter().enumerate() {
             places.extend(row.cells.iter().enumerate().map(|(column, cell)| (&cell.point.at, (index, column))));
         }
-        Cells { figure, layout: self.clone(), rows, places, comparisons: 1, is_tolerated: false }
+        Cells { metric, layout: self.clone(), rows, places, comparisons: 1, is_tolerated: false }
     }
 
     fn row(&self, cell_of: &dyn Fn(&'a Point) -> Cell<'a>, points: &[&'a Point], is_shown: bool) -> Row<'a> {

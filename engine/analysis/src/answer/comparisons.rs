@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use quorumbench_config::sorting::{InsertAll, SharedSort};
 use quorumbench_config::spec::Question;
-use quorumbench_config::spec::figures::{COMMANDS, Figure};
+use quorumbench_config::spec::metrics::{COMMANDS, Metric};
 use serde_json::{Value as Json, json};
 
 use super::cells::{Cell, Cells, Row};
@@ -48,7 +48,7 @@ impl<'a> Compared<'a> {
         let curves: Vec<Curves<'a>> = groups.iter().map(|group| Curves::of(group, question)).collect();
         let (mut studies, mut uncompared) = (Vec::new(), Vec::new());
         // A config that lists its rates asks about those.
-        let asks_for_throughput = question.figures.first().is_some_and(|figure| figure.name == "throughput");
+        let asks_for_throughput = question.metrics.first().is_some_and(|metric| metric.name == "throughput");
         for (curves, group) in curves.iter().zip(groups) {
             for cells in curves.cells(group, question, limits) {
                 let is_searched = cells.max_throughput.is_searched();
@@ -59,7 +59,7 @@ impl<'a> Compared<'a> {
                     // A measured curve spends its rounds on the max throughput, so other rates have too few for a verdict.
                     uncompared.extend(cells.at_equal_load);
                 } else {
-                    let is_asked = !question.figures.is_empty() || limits.is_some();
+                    let is_asked = !question.metrics.is_empty() || limits.is_some();
                     studies.push(Study {
                         at_light_load: cells.at_light_load,
                         ..Study::of(cells.at_equal_load, 0, is_asked)
@@ -83,8 +83,8 @@ impl<'a> Compared<'a> {
         self.studies.iter().flat_map(|study| &study.axes).flatten()
     }
 
-    /// Returns each row's figure and precision, if further rounds would improve that, and the cells that get those rounds.
-    pub(super) fn precisions(&self) -> Vec<(Figure, Vec<&Cell<'a>>, f64)> {
+    /// Returns each row's metric and precision, if further rounds would improve that, and the cells that get those rounds.
+    pub(super) fn precisions(&self) -> Vec<(Metric, Vec<&Cell<'a>>, f64)> {
         let mut precisions = Vec::new();
         for study in &self.studies {
             for (index, asked) in study.asked().iter().enumerate() {
@@ -100,7 +100,7 @@ impl<'a> Compared<'a> {
                             compared.iter().filter_map(|cell| row_of.get(&cell.point.at).copied()).collect()
                         };
                         precisions.push((
-                            cells.figure,
+                            cells.metric,
                             rows.into_iter().flat_map(|row| &row.cells).collect(),
                             precision,
                         ));
@@ -120,11 +120,11 @@ impl<'a> Compared<'a> {
         for cells in self.studies.iter().flat_map(Study::asked) {
             for row in cells.stated() {
                 for ([base, other], difference) in compared_pairs(cells, &Ranking::of_valid(cells, row)) {
-                    let is_inverted = cells.quantity().is_none() && cells.figure.more_is_better;
+                    let is_inverted = cells.quantity().is_none() && cells.metric.more_is_better;
                     let ([base, other], difference) =
                         if is_inverted { ([other, base], difference.inverted()) } else { ([base, other], difference) };
                     documents.push(json!({
-                        "figure": cells.figure.name,
+                        "figure": cells.metric.name,
                         "axes": stored_axes(other.point, &cells.layout.axes),
                         "over": stored_axes(base.point, &cells.layout.axes),
                         "ratio": Some(difference.ratio).filter(|ratio| ratio.is_normal()),
@@ -156,17 +156,17 @@ impl<'a> Study<'a> {
 /// the SLO has no condition. Without either, only a share of failures that the SLO limits is skipped. An SLO on the share of nodes
 /// that are reached leaves the cost. If all settings that meet the SLO tie by that metric, the main one decides.
 pub(super) fn deciding(metrics: &[Cells<'_>], question: &Question, limits: Option<&Limits>) -> usize {
-    let limited: Vec<Figure> = limits.into_iter().flat_map(Limits::figures).collect();
+    let limited: Vec<Metric> = limits.into_iter().flat_map(Limits::metrics).collect();
     let trade_off = metrics[0].layout.family.trade_off.as_ref();
-    let has_order = !question.figures.is_empty() || metrics[0].layout.family.key != COMMANDS.key;
+    let has_order = !question.metrics.is_empty() || metrics[0].layout.family.key != COMMANDS.key;
     let is_settled =
-        |figure: Figure| limited.contains(&figure) && (has_order || figure.is_share() && !figure.more_is_better);
+        |metric: Metric| limited.contains(&metric) && (has_order || metric.is_share() && !metric.more_is_better);
     let is_open = |cells: &Cells<'_>| {
-        let is_negligible = question.figures.is_empty() && cells.is_negligible();
-        !cells.is_chance() && !is_negligible && !is_settled(cells.figure)
+        let is_negligible = question.metrics.is_empty() && cells.is_negligible();
+        !cells.is_chance() && !is_negligible && !is_settled(cells.metric)
     };
-    let leaves_cost = question.figures.is_empty() && limited.iter().any(|figure| figure.is_share());
-    let is_cost = |cells: &Cells<'_>| leaves_cost && trade_off.is_some_and(|it| it.cost == cells.figure.name);
+    let leaves_cost = question.metrics.is_empty() && limited.iter().any(|metric| metric.is_share());
+    let is_cost = |cells: &Cells<'_>| leaves_cost && trade_off.is_some_and(|it| it.cost == cells.metric.name);
     let cost = metrics.iter().position(|cells| is_open(cells) && is_cost(cells));
     let index = cost.or_else(|| metrics.iter().position(is_open)).unwrap_or_default();
     let is_level = index > 0 && !metrics[0].is_chance() && Contest::of(metrics, index).is_some_and(|it| it.is_level());
@@ -198,7 +198,7 @@ pub(super) fn compared_pairs<'a>(cells: &Cells<'_>, ranking: &Ranking<'a>) -> Ve
 fn precision<'a>(cells: &Cells<'_>, row: &'a Row<'a>) -> Option<(Vec<&'a Cell<'a>>, f64)> {
     if cells.comparisons == 0 {
         let cell = row.first_candidate()?;
-        return Some((vec![cell], cell.estimate.as_ref()?.precision(cells.figure)?));
+        return Some((vec![cell], cell.estimate.as_ref()?.precision(cells.metric)?));
     }
     let pairs = compared_pairs(cells, &Ranking::of_valid(cells, row));
     let known = pairs.into_iter().filter_map(|(pair, difference)| Some((pair.to_vec(), difference.precision?)));

@@ -1,10 +1,10 @@
 //! The points of a run that meet its SLO.
 
-use quorumbench_config::spec::figures::Figure;
+use quorumbench_config::spec::metrics::Metric;
 use quorumbench_harness::results::WORLD;
 use serde::Serialize;
 
-use super::findings::Metric;
+use super::findings::MetricName;
 use crate::limits::{Limit, Limits};
 use crate::places::Scope;
 use crate::points::{Group, Point, contenders};
@@ -20,7 +20,7 @@ pub(super) struct Compliance<'a> {
 /// The points that meet a condition, and the highest of their related values that miss it.
 #[derive(Debug, Serialize)]
 pub(super) struct WorseValue {
-    pub(super) metric: Metric,
+    pub(super) metric: MetricName,
     pub(super) value: f64,
     pub(super) scope: Scope,
 }
@@ -28,7 +28,7 @@ pub(super) struct WorseValue {
 impl Compliance<'_> {
     /// Returns true if the SLO has a condition on the metric with this name.
     pub(super) fn has_condition_on(&self, name: &str) -> bool {
-        self.limits.figures().any(|figure| figure.name == name)
+        self.limits.metrics().any(|metric| metric.name == name)
     }
 
     /// Applies a rule to each condition in each group.
@@ -56,7 +56,7 @@ pub(super) fn worse_value(
     limits: &Limits,
     limit: &Limit,
     group: &Group,
-    figure: Figure,
+    metric: Metric,
     of_point: &dyn Fn(&Point) -> Option<f64>,
 ) -> Option<WorseValue> {
     let [met, all] = met(limits, group);
@@ -64,12 +64,12 @@ pub(super) fn worse_value(
     worse.retain(|&(_, value)| !limit.admits(value));
     let (some, values): (Vec<_>, Vec<f64>) = worse.into_iter().unzip();
     let (value, all) = (values.into_iter().reduce(f64::max)?, all.iter().map(|point| &point.at).collect::<Vec<_>>());
-    Some(WorseValue { metric: Metric(figure), value, scope: Scope::of(&some, &all, &group.axes_but(&[WORLD])) })
+    Some(WorseValue { metric: MetricName(metric), value, scope: Scope::of(&some, &all, &group.axes_but(&[WORLD])) })
 }
 
 /// Returns the points that meet all limits, and those that are judged.
 pub(super) fn met<'a>(limits: &Limits, group: &'a Group) -> [Vec<&'a Point>; 2] {
-    let is_limited = |point: &&Point| limits.figures().any(|figure| !figure.is_of_absent_operation(&point.lines[0]));
+    let is_limited = |point: &&Point| limits.metrics().any(|metric| !metric.is_of_absent_operation(&point.lines[0]));
     let all = contenders(group.points.iter().filter(|point| !point.is_searched).filter(is_limited), |point| point);
     let meets = |point: &&Point| limits.limits().iter().all(|limit| limits.missed_by(limit, point).is_none());
     [all.iter().copied().filter(meets).collect(), all]

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use quorumbench_config::sorting::SharedSort;
 
 use super::cells::{Cell, Cells, Row};
-use super::findings::{Metric, Obstacle, TieBreak, Value};
+use super::findings::{MetricName, Obstacle, TieBreak, Value};
 use super::problems;
 use super::ranking::Ranking;
 use crate::evidence::{Difference, Evidence};
@@ -87,14 +87,14 @@ impl<'a> Contest<'a> {
     }
 
     /// Returns the lowest and the highest value of each metric at some points, each named by its conditions.
-    pub(super) fn extremes(&self, points: &[&Point]) -> Vec<(Metric, [Value; 2])> {
+    pub(super) fn extremes(&self, points: &[&Point]) -> Vec<(MetricName, [Value; 2])> {
         let conditions = self.conditions();
         let found =
             |cell: &Cell<'_>| Value { name: Place::of(&cell.point.at, &conditions).to_string(), ..cell.found() };
         let of_metric = |cells: &Cells<'_>| {
             let mut own: Vec<&Cell<'_>> = points.iter().filter_map(|point| cells.of_point(point)).collect();
             own.shared_sort_by(|a, b| a.size().total_cmp(&b.size()));
-            Some((Metric(cells.figure), [found(own.first()?), found(own.last()?)]))
+            Some((MetricName(cells.metric), [found(own.first()?), found(own.last()?)]))
         };
         self.metrics.iter().map_while(of_metric).collect()
     }
@@ -137,7 +137,7 @@ impl<'a> Contest<'a> {
                 let size = |[own, other]: &[Value; 2]| (own.value - other.value).abs();
                 let (_, values, at) = quotes.max_by(|a, b| a.0.cmp(&b.0).then(size(&a.1).total_cmp(&size(&b.1))))?;
                 let values_at = if outcomes.len() > 1 { Place::of(at, &self.conditions()) } else { Place::default() };
-                return Some(TieBreak { metric: Metric(cells.figure), best: order, values, values_at });
+                return Some(TieBreak { metric: MetricName(cells.metric), best: order, values, values_at });
             }
         }
         None

@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 
 use quorumbench_config::sorting::InsertAll;
 use quorumbench_config::spec::Question;
-use quorumbench_config::spec::figures::Figure;
+use quorumbench_config::spec::metrics::Metric;
 use quorumbench_config::text::thousands;
 use quorumbench_harness::diagnosis::doubts::WarningSeverity;
 use quorumbench_harness::diagnosis::warnings::OVERLOADED;
@@ -118,8 +118,8 @@ impl<'a> Curves<'a> {
             let at_rate = |&rate: &f64| -> Vec<Cells<'a>> {
                 let points = curves.iter().filter_map(|curve| curve.sustained(rate)).map(Step::point).collect();
                 let layout = layout(points, format!("at {}/s {world}", thousands(rate)).trim_end().into());
-                let figures = layout.figures(question, limits).into_iter().filter(|it| it.name != "throughput");
-                figures.map(|figure| layout.cells_of(figure, &|point| equal_load_cell(point, figure, limits))).collect()
+                let metrics = layout.metrics(question, limits).into_iter().filter(|it| it.name != "throughput");
+                metrics.map(|metric| layout.cells_of(metric, &|point| equal_load_cell(point, metric, limits))).collect()
             };
             let rates =
                 if curves.len() > 1 && curves[0].is_searched() { Self::common_rates(curves) } else { Vec::new() };
@@ -136,7 +136,7 @@ impl<'a> Curves<'a> {
     /// Returns the knee of the only curve.
     pub(super) fn knee(&self) -> Option<Knee> {
         let [only] = &self.all[..] else { return None };
-        let (highest, p99) = (only.highest_sustained()?, Figure::known("p99"));
+        let (highest, p99) = (only.highest_sustained()?, Metric::known("p99"));
         Some(Knee {
             rate: highest.rate,
             p99_ns: highest.point().value(p99)?,
@@ -149,7 +149,7 @@ impl<'a> Curves<'a> {
     /// p99 there. `limit` says why the next rate was not sustained. `p99_doubles_from` is the rate at which p99 has
     /// doubled, which stands in for the knee if batches grow with the load.
     pub(super) fn documents(&self) -> impl Iterator<Item = Json> {
-        let [p50, p99] = ["p50", "p99"].map(Figure::known);
+        let [p50, p99] = ["p50", "p99"].map(Metric::known);
         self.all.iter().map(move |curve| {
             let max = curve.max_throughput();
             json!({
@@ -169,15 +169,15 @@ impl<'a> Curves<'a> {
 }
 
 fn max_throughput_cell<'a>(curve: &Curve<'_>, point: &'a Point, limits: Option<&Limits>) -> Cell<'a> {
-    let mut doubts = point.doubts(Figure::known("throughput"));
+    let mut doubts = point.doubts(Metric::known("throughput"));
     doubts.retain(|doubt| doubt.kind.severity == WarningSeverity::Disturbing && !doubt.kind.is_of_overload);
     // Gossip sustains a higher rate if it misses more nodes. It fails if they spoil its median, and is marked if they spoil its p99.
     let highest = curve.highest_sustained().map(Step::point).filter(|_| !curve.is_judged_without_faults);
     let fails = |it: &Obstacle| matches!(it.kind, ObstacleKind::Failure | ObstacleKind::Outage);
-    let failure_of = |name: &str| obstacles::of(highest?, Figure::known(name), None).filter(fails);
+    let failure_of = |name: &str| obstacles::of(highest?, Metric::known(name), None).filter(fails);
     let failure = failure_of("p50");
     if let Some((highest, flaw)) = highest.zip(failure.or_else(|| failure_of("p99"))) {
-        doubts.extend(highest.doubts(Figure::known("p99")).into_iter().filter(|doubt| doubt.kind.mark == flaw.doubt));
+        doubts.extend(highest.doubts(Metric::known("p99")).into_iter().filter(|doubt| doubt.kind.mark == flaw.doubt));
     }
     Cell {
         name: String::new(),
@@ -191,9 +191,9 @@ fn max_throughput_cell<'a>(curve: &Curve<'_>, point: &'a Point, limits: Option<&
 }
 
 /// Returns a cell at a rate that the run chose. The curve may meet the SLO at a lower one, so a miss is no obstacle.
-fn equal_load_cell<'a>(point: &'a Point, figure: Figure, limits: Option<&Limits>) -> Cell<'a> {
-    let obstacle = obstacles::of(point, figure, limits).filter(|it| it.kind != ObstacleKind::MissesSlo);
-    Cell { obstacle: obstacle.map(|it| Obstacle { missed: None, ..it }), ..Cell::of(point, figure) }
+fn equal_load_cell<'a>(point: &'a Point, metric: Metric, limits: Option<&Limits>) -> Cell<'a> {
+    let obstacle = obstacles::of(point, metric, limits).filter(|it| it.kind != ObstacleKind::MissesSlo);
+    Cell { obstacle: obstacle.map(|it| Obstacle { missed: None, ..it }), ..Cell::of(point, metric) }
 }
 
 /// Returns the highest measured rate that meets the SLO. The true one lies between that and the next.
@@ -223,7 +223,7 @@ fn failure_below(curve: &Curve<'_>, rate: f64, limits: &Limits) -> Option<Obstac
     for step in curve.steps.iter().filter(|step| step.rate < rate && step.holds() && step.point().is_simulated()) {
         match limits.first_miss(step) {
             Some((_, Cause::Invalid { doubt, .. })) => return Some(Obstacle::new(ObstacleKind::Doubt, doubt)),
-            Some((figure, Cause::Value { .. })) if figure.name != "throughput" && 2.0 * step.rate <= rate => {
+            Some((metric, Cause::Value { .. })) if metric.name != "throughput" && 2.0 * step.rate <= rate => {
                 light_misses += 1;
             }
             _ => {}

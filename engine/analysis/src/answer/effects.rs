@@ -7,7 +7,7 @@ use quorumbench_harness::results::Coordinates;
 
 use super::cells::{Cell, Cells, Row};
 use super::comparisons::{Study, compared_pairs};
-use super::findings::{Axis, Best, Comparison, Effect, Leader, Metric, Relation, RuledOut, Span};
+use super::findings::{Axis, Best, Comparison, Effect, Leader, MetricName, Relation, RuledOut, Span};
 use super::ranking::{Ranking, sort_key, unlikeness};
 use crate::evidence::{Difference, Evidence};
 use crate::lists::{bounds, grouped};
@@ -39,7 +39,7 @@ pub(super) fn of(study: &Study<'_>, winners: &[&Point], best: &[Best]) -> Vec<Ax
 /// Returns the index of the metric that keeps the nearest settings from meeting the SLO, under all conditions.
 fn missed_by_all(study: &Study<'_>, best: &[Best]) -> Option<usize> {
     let misses = |best: &Best, cells: &Cells<'_>| {
-        best.obstacle.and_then(|obstacle| obstacle.missed).is_some_and(|(Metric(missed), _)| missed == cells.figure)
+        best.obstacle.and_then(|obstacle| obstacle.missed).is_some_and(|(MetricName(missed), _)| missed == cells.metric)
     };
     study.asked().iter().position(|cells| !best.is_empty() && best.iter().all(|best| misses(best, cells)))
 }
@@ -57,7 +57,7 @@ fn elsewhere(metrics: &[Cells<'_>], deciding: usize, winners: &[&Point]) -> Vec<
 /// Returns the effects of an axis on the costs that it is there to save.
 fn savings(metrics: &[Cells<'_>], deciding: usize, winners: &[&Point]) -> Vec<Span> {
     let saved =
-        metrics.iter().filter(|cells| cells.figure != metrics[deciding].figure && cells.layout.saves(cells.figure));
+        metrics.iter().filter(|cells| cells.metric != metrics[deciding].metric && cells.layout.saves(cells.metric));
     let spans = saved.filter_map(|cells| largest(cells, winners));
     spans
         .map(|(_, span)| Span { failing: Vec::new(), missing_slo: Vec::new(), ..span })
@@ -110,7 +110,7 @@ fn largest(cells: &Cells<'_>, winners: &[&Point]) -> Option<(f64, Span)> {
         failing_at.0.retain(is_shared);
     }
     let span = Span {
-        metric: Metric(cells.figure),
+        metric: MetricName(cells.metric),
         part: cells.layout.part.clone(),
         at,
         failing: RuledOut::by_doubt(failing.iter().map(|(cell, it)| (it.doubt, cell.name.as_str())).collect()),
@@ -139,14 +139,14 @@ fn failing_names<'a>(ranking: &Ranking<'a>) -> BTreeSet<&'a String> {
 /// Returns the values that miss more conditions of the SLO than others do, if the ranked metric does not show that.
 fn missing_slo(cells: &Cells<'_>, ranking: &Ranking<'_>) -> Vec<RuledOut> {
     let missed_conditions = |cell: &Cell<'_>| cell.obstacle.map_or(0, |obstacle| obstacle.missed_conditions);
-    let metric = |cell: &Cell<'_>| cell.obstacle?.missed.map(|(Metric(figure), _)| figure);
+    let missed = |cell: &Cell<'_>| cell.obstacle?.missed.map(|(MetricName(metric), _)| metric);
     let Some(nearest) = ranking.ranked.iter().min_by_key(|cell| missed_conditions(cell)) else { return Vec::new() };
     let mut cases = Vec::new();
     for cell in &ranking.ranked {
-        let Some(figure) = metric(cell).filter(|figure| figure.name != cells.figure.name) else { continue };
-        let is_shared = metric(nearest).is_some_and(|other| other.name == figure.name);
+        let Some(metric) = missed(cell).filter(|metric| metric.name != cells.metric.name) else { continue };
+        let is_shared = missed(nearest).is_some_and(|other| other.name == metric.name);
         if !is_shared {
-            cases.push((figure.label(), cell.name.as_str()));
+            cases.push((metric.label(), cell.name.as_str()));
         }
     }
     RuledOut::by_doubt(cases)
@@ -199,7 +199,7 @@ fn effect(cells: &Cells<'_>) -> Option<Effect> {
     };
     let alike = grouped(pairs, |(_, [over, own], it)| (over.name.clone(), own.name.clone(), Relation::of(*it)));
     let comparisons: Vec<Comparison> = alike.into_iter().map(comparison).collect();
-    let effect = Effect { metric: Metric(cells.figure), part: cells.layout.part.clone(), best, comparisons };
+    let effect = Effect { metric: MetricName(cells.metric), part: cells.layout.part.clone(), best, comparisons };
     (!rankings.is_empty()).then_some(effect)
 }
 

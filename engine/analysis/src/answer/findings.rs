@@ -2,7 +2,7 @@
 //!
 //! A value that is infinite, such as a downtime that never ended, is `null` in JSON.
 
-use quorumbench_config::spec::figures::Figure;
+use quorumbench_config::spec::metrics::Metric;
 use quorumbench_harness::results::Bottleneck;
 use serde::{Serialize, Serializer};
 use serde_json::{Value as Json, json};
@@ -15,7 +15,7 @@ use crate::lists::{distinct, grouped};
 use crate::places::{Place, Scope};
 use crate::verdict::Verdict;
 
-/// The variable with which a run has its figures however busy the machine was.
+/// The variable with which a run has its metrics however busy the machine was.
 pub(super) const IGNORE_BUSY: &str = "QUORUMBENCH_IGNORE_BUSY";
 
 #[derive(Debug, Default, Serialize)]
@@ -24,7 +24,7 @@ pub struct Findings {
     #[serde(flatten)]
     pub verdict: Verdict,
     pub(super) unfinished: Option<Unfinished>,
-    /// The share of the cores that other programs took, if that leaves no figure to believe.
+    /// The share of the cores that other programs took, if that leaves no metric to believe.
     pub(super) too_busy: Option<f64>,
     /// True for a run of `measure`, which has no config.
     #[serde(skip)]
@@ -43,7 +43,7 @@ pub struct Findings {
     /// True if, besides, p99 stayed as it was before the first fault.
     pub(super) faults_kept_p99: bool,
     /// The metrics of the question that no point has.
-    pub(super) not_measured: Vec<Metric>,
+    pub(super) not_measured: Vec<MetricName>,
     pub(super) slo: Option<Slo>,
     /// The values of each metric, the main one first.
     pub(super) metrics: Vec<Values>,
@@ -77,9 +77,9 @@ impl Findings {
 
 /// A metric, which is stored as its name.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Metric(pub(super) Figure);
+pub(super) struct MetricName(pub(super) Metric);
 
-impl Serialize for Metric {
+impl Serialize for MetricName {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         serializer.serialize_str(self.0.name)
     }
@@ -181,7 +181,7 @@ fn fields_of<S: Serializer>(remarks: &[Remark], serializer: S) -> Result<S::Ok, 
 /// The value of a metric at one point.
 #[derive(Debug, Serialize)]
 pub(super) struct Measurement {
-    pub(super) metric: Metric,
+    pub(super) metric: MetricName,
     pub(super) at: Place,
     pub(super) value: f64,
 }
@@ -189,7 +189,7 @@ pub(super) struct Measurement {
 #[derive(Debug, Serialize)]
 pub(super) struct Miss {
     /// `None` for a curve that sustains no rate.
-    pub(super) metric: Option<Metric>,
+    pub(super) metric: Option<MetricName>,
     pub(super) cause: Cause,
     /// True if the value of the cause is only a lower bound, such as a downtime that lasted until the run ended.
     pub(super) is_lower_bound: bool,
@@ -217,7 +217,7 @@ pub(super) struct SloRate {
 /// The values of a metric: a row for each setting of the axes that are not compared.
 #[derive(Debug, Serialize)]
 pub(super) struct Values {
-    pub(super) metric: Metric,
+    pub(super) metric: MetricName,
     /// Words that tell these values from others of the same metric, such as `in a closed loop`.
     pub(super) part: String,
     /// False for values that add to the main ones.
@@ -282,7 +282,7 @@ pub(super) struct Knee {
 #[expect(clippy::struct_excessive_bools, reason = "each is a field of `--json`")]
 pub(super) struct Best {
     /// The metric by which the settings are ranked.
-    pub(super) metric: Metric,
+    pub(super) metric: MetricName,
     pub(super) part: String,
     /// The axes that are conditions, and the values of those under which this holds.
     pub(super) conditions: Vec<String>,
@@ -313,9 +313,9 @@ pub(super) struct Best {
     /// True if further settings are as good under some of the conditions.
     pub(super) ties_somewhere: bool,
     /// The lowest and the highest value of each metric with the best settings, in a scope of several conditions.
-    pub(super) extremes: Vec<(Metric, [Value; 2])>,
+    pub(super) extremes: Vec<(MetricName, [Value; 2])>,
     /// The value of each metric, and the best of the other settings. Only a scope of one condition has them.
-    pub(super) values: Vec<(Metric, Value)>,
+    pub(super) values: Vec<(MetricName, Value)>,
     pub(super) next: Option<Candidate>,
     /// True if a remark names candidates that would do better, but are ruled out.
     #[serde(skip)]
@@ -342,7 +342,7 @@ impl Best {
 pub(super) struct Alternative {
     pub(super) at: Place,
     /// The lowest and the highest value of each metric under the conditions of the scope.
-    pub(super) extremes: Vec<(Metric, [Value; 2])>,
+    pub(super) extremes: Vec<(MetricName, [Value; 2])>,
     /// Another guarantee that it gives up.
     pub(super) consequence: Option<&'static str>,
 }
@@ -350,7 +350,7 @@ pub(super) struct Alternative {
 /// The best of the settings that tie or are undecided, by a further metric of the question.
 #[derive(Debug, Serialize)]
 pub(super) struct TieBreak {
-    pub(super) metric: Metric,
+    pub(super) metric: MetricName,
     pub(super) best: Vec<Place>,
     /// Their value and the best of the others, under the conditions with the largest difference.
     pub(super) values: [Value; 2],
@@ -378,7 +378,7 @@ pub(super) struct Obstacle {
     /// The number of the SLO's conditions that are missed. The point with the fewest is the nearest, whatever the distances are.
     pub(super) missed_conditions: usize,
     /// The metric that misses the SLO by most, and its value.
-    pub(super) missed: Option<(Metric, f64)>,
+    pub(super) missed: Option<(MetricName, f64)>,
     /// True if that is a downtime which no fault began.
     pub(super) is_without_fault: bool,
     /// True for an overload that a stall at the end of a short run can explain.
@@ -450,7 +450,7 @@ pub(super) struct Axis {
 /// The worst value of an axis over its best, in one setting of all other axes.
 #[derive(Debug, Serialize)]
 pub(super) struct Span {
-    pub(super) metric: Metric,
+    pub(super) metric: MetricName,
     pub(super) part: String,
     pub(super) at: Place,
     /// The values that fail. That is a larger effect than any ratio.
@@ -481,7 +481,7 @@ impl Span {
 /// The effect of an axis on one metric. Its scopes are settings of all other axes.
 #[derive(Debug, Serialize)]
 pub(super) struct Effect {
-    pub(super) metric: Metric,
+    pub(super) metric: MetricName,
     pub(super) part: String,
     /// For named candidates, the best. There are several entries if that depends on other axes.
     pub(super) best: Vec<Leader>,

@@ -4,7 +4,7 @@
 //! come the [`Findings`], which are data. `wording` renders them as labelled lines, and nothing reads those again.
 //! Each remark on the best settings or on the SLO has its rule and its wording in a file of `remarks`.
 
-use quorumbench_config::spec::figures::{COMMANDS, Figure};
+use quorumbench_config::spec::metrics::{COMMANDS, Metric};
 use quorumbench_config::spec::{Question, Spec};
 use quorumbench_harness::results::{StoredRun, replace_record};
 use serde_json::{Value as Json, json};
@@ -46,7 +46,7 @@ use comparisons::{Compared, Study, deciding};
 use contest::Contest;
 pub(super) use curves::Curves;
 use drill::Drill;
-use findings::{Best, Findings, Metric, ObstacleKind};
+use findings::{Best, Findings, MetricName, ObstacleKind};
 pub use wording::capitalized;
 pub(super) use wording::spread;
 
@@ -58,8 +58,8 @@ const FINDINGS_SCHEMA: &str = "quorumbench.findings/1";
 #[derive(Debug, Default)]
 pub struct Answer {
     pub findings: Findings,
-    /// The figures of the cells and of the SLO.
-    pub figures: Vec<Figure>,
+    /// The metrics of the cells and of the SLO.
+    pub metrics: Vec<Metric>,
     /// The cells, the curves, the comparisons and the SLO, as `--json` has them.
     pub cells: Vec<Json>,
     pub curves: Vec<Json>,
@@ -76,15 +76,15 @@ impl Answer {
         let limits = if lacks_rates { None } else { limits };
         let parts = parts(&groups, &question, limits);
         let cells = parts.iter().flatten().flat_map(documents).collect();
-        let mut figures: Vec<Figure> = parts.iter().flatten().map(|cells| cells.figure).collect();
-        let is_replaced = |figure: &Figure| {
+        let mut metrics: Vec<Metric> = parts.iter().flatten().map(|cells| cells.metric).collect();
+        let is_replaced = |metric: &Metric| {
             let mut trade_offs = groups.iter().filter_map(|group| group.family.trade_off.as_ref());
-            trade_offs.any(|it| it.cost_while_spreading == figure.name && figures.contains(&Figure::known(it.cost)))
+            trade_offs.any(|it| it.cost_while_spreading == metric.name && metrics.contains(&Metric::known(it.cost)))
         };
-        let is_absent = |figure: &&Figure| !figures.contains(figure) && !is_replaced(figure) && !parts.is_empty();
-        let absent = question.figures.iter().filter(is_absent);
-        let not_measured = absent.copied().map(Metric).collect();
-        figures.extend(limits.into_iter().flat_map(Limits::figures));
+        let is_absent = |metric: &&Metric| !metrics.contains(metric) && !is_replaced(metric) && !parts.is_empty();
+        let absent = question.metrics.iter().filter(is_absent);
+        let not_measured = absent.copied().map(MetricName).collect();
+        metrics.extend(limits.into_iter().flat_map(Limits::metrics));
 
         let compared = Compared::of(&groups, &question, limits, parts);
         let with_curves = || groups.iter().zip(&compared.curves);
@@ -137,7 +137,7 @@ impl Answer {
         }
         Ok(Self {
             findings,
-            figures,
+            metrics,
             cells,
             curves: compared.curves.iter().flat_map(Curves::documents).collect(),
             comparisons,
@@ -200,7 +200,7 @@ pub fn precisions(run: &StoredRun) -> Result<Vec<RowPrecision>, BadLine> {
     let question = question_of(run);
     let limits = Limits::of_run(run);
     let compared = Compared::of(&groups, &question, limits.as_ref(), parts(&groups, &question, limits.as_ref()));
-    let with_lines = |(_, cells, precision): (Figure, Vec<&Cell<'_>>, f64)| RowPrecision {
+    let with_lines = |(_, cells, precision): (Metric, Vec<&Cell<'_>>, f64)| RowPrecision {
         precision,
         lines: cells.iter().filter(|cell| cell.has_values()).map(|cell| cell.point.lines[0].clone()).collect(),
     };
@@ -230,7 +230,7 @@ fn excused(group: &Group, curves: &Curves<'_>) -> usize {
     excused.map(Point::void_repetitions).sum()
 }
 
-/// Returns the cells of each figure, for each part of a run whose points compare. Those of commands do not between open and
+/// Returns the cells of each metric, for each part of a run whose points compare. Those of commands do not between open and
 /// closed loops, nor between measured and simulated results.
 pub(super) fn parts<'a>(groups: &'a [Group], question: &Question, limits: Option<&Limits>) -> Vec<Vec<Cells<'a>>> {
     let mut parts = Vec::new();
@@ -247,11 +247,11 @@ pub(super) fn parts<'a>(groups: &'a [Group], question: &Question, limits: Option
             let name: Vec<&str> =
                 worlds_differ.then_some(world).into_iter().chain(loops_differ.then_some(kind)).collect();
             let layout = Layout::of(group, points, question, name.join(" "));
-            let figures = layout.figures(question, limits);
-            let mut metrics: Vec<Cells<'a>> = figures.into_iter().map(|figure| layout.cells(figure, limits)).collect();
-            if !metrics.is_empty() {
-                show_the_best(&mut metrics, question, limits);
-                parts.push(metrics);
+            let metrics = layout.metrics(question, limits);
+            let mut cells: Vec<Cells<'a>> = metrics.into_iter().map(|metric| layout.cells(metric, limits)).collect();
+            if !cells.is_empty() {
+                show_the_best(&mut cells, question, limits);
+                parts.push(cells);
             }
         }
     }
@@ -283,19 +283,19 @@ pub(super) fn charted<'a>(groups: &'a [Group], question: &Question, mut parts: V
     charted
 }
 
-/// Returns the cells of a figure as JSON, each point once.
+/// Returns the cells of a metric as JSON, each point once.
 fn documents(cells: &Cells<'_>) -> Vec<Json> {
     let points = grouped(cells.shown().flat_map(|row| &row.cells), |cell| &cell.point.at);
     let document = |(_, alike): (_, Vec<&Cell<'_>>)| {
         let Cell { point, estimate, .. } = alike[0];
         json!({
-            "figure": cells.figure.name,
+            "figure": cells.metric.name,
             "axes": stored_axes(point, &cells.layout.axes),
             "led_by": point.at.get(LED_BY),
             "value": estimate.as_ref().map(|estimate| estimate.value),
             "interval": estimate.as_ref().and_then(|estimate| estimate.interval),
-            "unit": cells.figure.scale.name(),
-            "theory": point.theory(cells.figure),
+            "unit": cells.metric.scale.name(),
+            "theory": point.theory(cells.metric),
             "repetitions": point.lines.len(),
             "doubts": alike[0].marks(),
         })

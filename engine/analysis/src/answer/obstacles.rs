@@ -1,18 +1,18 @@
 //! The reasons for which a point cannot be the best: it violates a property, does not carry its load, or misses the SLO.
 
-use quorumbench_config::spec::figures::{Combine, Figure, ResultKind};
+use quorumbench_config::spec::metrics::{Combine, Metric, ResultKind};
 use quorumbench_harness::cluster::EventKind;
 use quorumbench_harness::diagnosis::doubts::warning_kinds;
 use quorumbench_harness::diagnosis::warnings::OVERLOADED;
 use quorumbench_harness::results::{Bottleneck, PointRecord};
 
-use super::findings::{Metric, Obstacle, ObstacleKind};
+use super::findings::{MetricName, Obstacle, ObstacleKind};
 use super::problems::{self, is_usual};
 use crate::limits::{Cause, Limit, Limits};
 use crate::lists::median;
 use crate::points::{Point, amount};
 
-/// Returns the gravest obstacle of a point that is ranked by this figure.
+/// Returns the gravest obstacle of a point that is ranked by this metric.
 ///
 /// A point with an obstacle cannot be the best. The obstacles are:
 ///
@@ -23,23 +23,23 @@ use crate::points::{Point, amount};
 /// - a lost quorum.
 ///
 /// `ranking::obstacle_among` adds the obstacles that depend on the other candidates.
-pub(super) fn of(point: &Point, figure: Figure, limits: Option<&Limits>) -> Option<Obstacle> {
+pub(super) fn of(point: &Point, metric: Metric, limits: Option<&Limits>) -> Option<Obstacle> {
     let outage = lasting_outage(point);
     let flaw = || {
-        let flaw = overload(point, figure)
+        let flaw = overload(point, metric)
             .filter(|_| outage.is_none())
             .or_else(|| all_timed_out(point))
             .or_else(|| instability(point))
             .or(outage)
-            .or_else(|| failure(point, figure, limits))
-            .or_else(|| lack_of_values(point, figure))
-            .or_else(|| growing_queue(point, figure))?;
+            .or_else(|| failure(point, metric, limits))
+            .or_else(|| lack_of_values(point, metric))
+            .or_else(|| growing_queue(point, metric))?;
         Some(limits.map_or(flaw, |limits| with_miss(&flaw, point, limits)))
     };
     violation(point, limits)
         .or_else(flaw)
-        .or_else(|| limits.map_or_else(|| timeouts(point, figure), |limits| missed_slo(point, limits)))
-        .or_else(|| lost_quorum(point, figure))
+        .or_else(|| limits.map_or_else(|| timeouts(point, metric), |limits| missed_slo(point, limits)))
+        .or_else(|| lost_quorum(point, metric))
 }
 
 /// Adds a point's miss of the SLO to its flaw, because different flaws have no common measure. The miss replaces an overload that
@@ -65,7 +65,7 @@ fn with_miss(flaw: &Obstacle, point: &Point, limits: &Limits) -> Obstacle {
 
 /// Returns a violation that no condition of the SLO allows.
 pub(super) fn violation(point: &Point, limits: Option<&Limits>) -> Option<Obstacle> {
-    let limited: Vec<&str> = limits.into_iter().flat_map(Limits::figures).map(|figure| figure.name).collect();
+    let limited: Vec<&str> = limits.into_iter().flat_map(Limits::metrics).map(|metric| metric.name).collect();
     let violations = warning_kinds().filter(|kind| kind.breaks_safety);
     let mut forbidden = violations.filter(|kind| !kind.measured_by.iter().any(|name| limited.contains(name)));
     let kind = forbidden.find(|kind| problems::has(point, kind.code))?;
@@ -76,13 +76,13 @@ pub(super) fn violation(point: &Point, limits: Option<&Limits>) -> Option<Obstac
 
 /// Returns the miss of the condition from which a point is furthest.
 pub(super) fn missed_slo(point: &Point, limits: &Limits) -> Option<Obstacle> {
-    let own = limits.limits().iter().filter(|limit| ResultKind::of(&point.lines[0]).has(limit.figure));
+    let own = limits.limits().iter().filter(|limit| ResultKind::of(&point.lines[0]).has(limit.metric));
     let misses = own.filter_map(|limit| {
         let miss = Obstacle { distance: f64::INFINITY, ..Obstacle::new(ObstacleKind::MissesSlo, "misses the SLO") };
         Some(match limits.missed_by(limit, point)? {
             Cause::Value { value } | Cause::Unproven { value, .. } => {
-                let (distance, missed) = (mean_distance(point, limit, value), Some((Metric(limit.figure), value)));
-                Obstacle { distance, missed, is_without_fault: point.is_worst_without_fault(limit.figure), ..miss }
+                let (distance, missed) = (mean_distance(point, limit, value), Some((MetricName(limit.metric), value)));
+                Obstacle { distance, missed, is_without_fault: point.is_worst_without_fault(limit.metric), ..miss }
             }
             Cause::NeverEnded | Cause::UnfinishedTrials => {
                 Obstacle { kind: ObstacleKind::Failure, doubt: "did not always finish", ..miss }
@@ -98,29 +98,29 @@ pub(super) fn missed_slo(point: &Point, limits: &Limits) -> Option<Obstacle> {
 /// Returns the factor by which the repetitions miss a condition on average. A point that misses it once is nearer than one that
 /// always does.
 fn mean_distance(point: &Point, limit: &Limit, judged: f64) -> f64 {
-    if limit.figure.combine == Combine::Sum {
+    if limit.metric.combine == Combine::Sum {
         return limit.distance(judged);
     }
-    let values: Vec<f64> = point.lines.iter().filter_map(|line| limit.figure.limited_value(line)).collect();
+    let values: Vec<f64> = point.lines.iter().filter_map(|line| limit.metric.limited_value(line)).collect();
     values.iter().map(|&value| limit.distance(value)).sum::<f64>() / values.len().max(1) as f64
 }
 
 /// Returns the number of conditions that a point misses by their values or may do so, and not only because of a warning.
 fn missed_by_value(point: &Point, limits: &Limits) -> usize {
     let is_missed = |limit: &&Limit| match limits.missed_by(limit, point) {
-        Some(Cause::Invalid { .. }) => point.is_cut_short(limit.figure),
+        Some(Cause::Invalid { .. }) => point.is_cut_short(limit.metric),
         cause => matches!(cause, Some(Cause::Value { .. } | Cause::NeverEnded | Cause::UnfinishedTrials)),
     };
     limits.limits().iter().filter(is_missed).count()
 }
 
-fn overload(point: &Point, figure: Figure) -> Option<Obstacle> {
+fn overload(point: &Point, metric: Metric) -> Option<Obstacle> {
     // An outage leaves a backlog too, which is the fault's, unless the throughput stays low after it.
     let mut effects = point.results.iter().flat_map(|result| &result.effects);
-    let is_backlog = figure.is_of_faults() && !effects.all(|effect| effect.fell && effect.cut_off.is_none());
+    let is_backlog = metric.is_of_faults() && !effects.all(|effect| effect.fell && effect.cut_off.is_none());
     let is_warned = is_usual(point, "early_overload") || !is_backlog && is_usual(point, "overload");
     let is_saturated = is_saturated(point);
-    let is_overloaded = is_warned || is_saturated && growing_queue(point, figure).is_none();
+    let is_overloaded = is_warned || is_saturated && growing_queue(point, metric).is_none();
     if !is_overloaded {
         return None;
     }
@@ -150,14 +150,14 @@ pub(super) fn saturated(point: &Point) -> Option<Bottleneck> {
 }
 
 /// Finds a failing warning that reaches the ranked metric, or one of the SLO.
-fn failure(point: &Point, ranked: Figure, limits: Option<&Limits>) -> Option<Obstacle> {
-    let limited: Vec<Figure> = limits.into_iter().flat_map(Limits::figures).collect();
+fn failure(point: &Point, ranked: Metric, limits: Option<&Limits>) -> Option<Obstacle> {
+    let limited: Vec<Metric> = limits.into_iter().flat_map(Limits::metrics).collect();
     let failing =
-        |&figure: &Figure| point.doubts(figure).into_iter().filter(|it| it.fails(figure, &limited)).collect::<Vec<_>>();
-    let own = limited.iter().filter(|&&figure| ResultKind::of(&point.lines[0]).has(figure));
+        |&metric: &Metric| point.doubts(metric).into_iter().filter(|it| it.fails(metric, &limited)).collect::<Vec<_>>();
+    let own = limited.iter().filter(|&&metric| ResultKind::of(&point.lines[0]).has(metric));
     let doubt = [&ranked].into_iter().chain(own).flat_map(failing).min_by_key(|doubt| doubt.kind.compares_if_shared)?;
     // Queue limits that shed a few commands more or less are equally near.
-    let availability = point.value(Figure::known("availability")).filter(|_| doubt.kind.code == "shed");
+    let availability = point.value(Metric::known("availability")).filter(|_| doubt.kind.code == "shed");
     Some(Obstacle {
         distance: availability.map_or_else(|| doubt.found.weight(), f64::recip),
         is_void_if_shared: doubt.kind.compares_if_shared && limits.is_none(),
@@ -177,8 +177,8 @@ fn lasting_outage(point: &Point) -> Option<Obstacle> {
 }
 
 /// Finds a quorum that faults took away. Candidates that all lost theirs still compare by how they recover.
-fn lost_quorum(point: &Point, figure: Figure) -> Option<Obstacle> {
-    let doubt = point.doubts(figure).into_iter().find(|doubt| doubt.kind.code == "minority")?;
+fn lost_quorum(point: &Point, metric: Metric) -> Option<Obstacle> {
+    let doubt = point.doubts(metric).into_iter().find(|doubt| doubt.kind.code == "minority")?;
     Some(Obstacle { is_void_if_shared: true, ..Obstacle::new(ObstacleKind::Failure, doubt.kind.mark) })
 }
 
@@ -207,8 +207,8 @@ fn is_stable_until_fault(result: &PointRecord) -> bool {
 }
 
 /// Finds an availability that will fall in a longer run, because it counts commands that only filled a queue.
-fn growing_queue(point: &Point, figure: Figure) -> Option<Obstacle> {
-    if figure.name != "availability" || point.is_closed() {
+fn growing_queue(point: &Point, metric: Metric) -> Option<Obstacle> {
+    if metric.name != "availability" || point.is_closed() {
         return None;
     }
     let growth = |result: &PointRecord| {
@@ -221,18 +221,18 @@ fn growing_queue(point: &Point, figure: Figure) -> Option<Obstacle> {
 }
 
 /// Finds commands that timed out in a fault. Of two settings with the same downtime, one that loses none is the better.
-fn timeouts(point: &Point, figure: Figure) -> Option<Obstacle> {
-    let doubt = point.doubts(figure).into_iter().find(|doubt| doubt.kind.code == "unanswered")?;
+fn timeouts(point: &Point, metric: Metric) -> Option<Obstacle> {
+    let doubt = point.doubts(metric).into_iter().find(|doubt| doubt.kind.code == "unanswered")?;
     Some(Obstacle { is_void_if_shared: true, ..Obstacle::new(ObstacleKind::Doubt, doubt.kind.mark) })
 }
 
-fn lack_of_values(point: &Point, figure: Figure) -> Option<Obstacle> {
-    let estimate = point.estimate(figure)?;
+fn lack_of_values(point: &Point, metric: Metric) -> Option<Obstacle> {
+    let estimate = point.estimate(metric)?;
     let lacking = point.lines.len() - estimate.values.len();
     let is_trimmed = point.trims_void_repetitions() && lacking <= point.void_repetitions();
     if estimate.value.is_infinite() {
         Some(Obstacle::new(ObstacleKind::Failure, "no finite value"))
-    } else if lacking > 0 && !is_trimmed && figure.combine != Combine::Worst {
+    } else if lacking > 0 && !is_trimmed && metric.combine != Combine::Worst {
         Some(Obstacle::new(ObstacleKind::Doubt, "no value in some repetitions"))
     } else {
         None

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use quorumbench_config::spec::figures::{Combine, Figure};
+use quorumbench_config::spec::metrics::{Combine, Metric};
 use quorumbench_harness::diagnosis::doubts::{Found, Source, Telling, WarningKind, named, stored_stall, warning_kinds};
 use quorumbench_harness::diagnosis::warnings::NOT_LINEARIZABLE;
 use quorumbench_harness::results::{Coordinates, PointRecord, StoredRun, WORLD};
@@ -32,8 +32,8 @@ pub(super) fn of(group: &Group, curves: &[Curve<'_>], limits: Option<&Limits>) -
             kind: kind.code,
             is_grave: kind.breaks_safety || GRAVE_EVERYWHERE.contains(&kind.code) && cases.len() == group.points.len(),
             is_of_baselines: has_candidates && cases.iter().all(|(point, _)| point.baseline_axis().is_some()),
-            is_limited: limits.into_iter().flat_map(Limits::figures).any(|it| kind.measured_by.contains(&it.name)),
-            is_count: kind.measured_by.iter().any(|name| Figure::known(name).is_count()),
+            is_limited: limits.into_iter().flat_map(Limits::metrics).any(|it| kind.measured_by.contains(&it.name)),
+            is_count: kind.measured_by.iter().any(|name| Metric::known(name).is_count()),
             description: format!("{head}{}", worst.text),
             size: worst.size,
             worst_at: Place::of(&point.at, &axes),
@@ -131,7 +131,7 @@ fn expected_on<'a>(kind: &WarningKind, curve: &Curve<'a>) -> Vec<&'a Coordinates
 
 fn is_sought(kind: &WarningKind, point: &Point) -> bool {
     match kind.source {
-        Source::LossOrViolation(_) => point.estimate(Figure::known(kind.code)).is_some(),
+        Source::LossOrViolation(_) => point.estimate(Metric::known(kind.code)).is_some(),
         // A stall that was too short for a warning is still one.
         Source::Stall(cause) => {
             in_point(kind, point).is_some() || point.lines.iter().all(|line| stored_stall(line, cause).is_none())
@@ -141,7 +141,7 @@ fn is_sought(kind: &WarningKind, point: &Point) -> bool {
 }
 
 fn is_summed(kind: &WarningKind) -> bool {
-    matches!(kind.source, Source::LossOrViolation(_)) && Figure::known(kind.code).combine == Combine::Sum
+    matches!(kind.source, Source::LossOrViolation(_)) && Metric::known(kind.code).combine == Combine::Sum
 }
 
 /// Returns the worst case among a point's repetitions, and the number of those that have one.

@@ -3,12 +3,12 @@
 use std::collections::BTreeSet;
 
 use quorumbench_config::sorting::SharedSort;
-use quorumbench_config::spec::figures::Figure;
+use quorumbench_config::spec::metrics::Metric;
 use quorumbench_harness::diagnosis::doubts::{WarningKind, WarningSeverity};
 use quorumbench_harness::results::Coordinates;
 
 use super::cells::{Cell, Cells, Row};
-use super::findings::{Extent, Metric, Obstacle, ObstacleKind};
+use super::findings::{Extent, MetricName, Obstacle, ObstacleKind};
 use super::problems;
 use crate::compare::statistics::ratio;
 use crate::evidence::{Chance, Circumstances, Difference, Evidence, MIN_DIFFERENCE, range_of_ratios};
@@ -58,7 +58,7 @@ impl<'a> Ranking<'a> {
             .nearest
             .iter()
             .map(|cell| size(cell))
-            .min_by(|&a, &b| cost(other.figure, a).total_cmp(&cost(other.figure, b)));
+            .min_by(|&a, &b| cost(other.metric, a).total_cmp(&cost(other.metric, b)));
         if let Some(best) = best.filter(|best| best.is_normal() && self.ruled_out[0].1.kind == ObstacleKind::Failure) {
             self.nearest.retain(|cell| is_near(size(cell), best));
             let kept: BTreeSet<&Coordinates> = self.nearest.iter().map(|cell| &cell.point.at).collect();
@@ -75,7 +75,7 @@ impl<'a> Ranking<'a> {
         let mut candidates = row.candidates();
         // Equal values go by their settings, the smaller first, and not by the order in which a config lists them.
         candidates.shared_sort_by_cached_key(|cell| sort_key(&cell.point.at));
-        candidates.shared_sort_by(|a, b| cost(cells.figure, a.size()).total_cmp(&cost(cells.figure, b.size())));
+        candidates.shared_sort_by(|a, b| cost(cells.metric, a.size()).total_cmp(&cost(cells.metric, b.size())));
         let (mut ranked, mut ruled_out) = (Vec::new(), Vec::new());
         let obstacles: Vec<Option<Obstacle>> =
             candidates.iter().map(|cell| obstacle_among(cell, &candidates)).collect();
@@ -92,27 +92,27 @@ impl<'a> Ranking<'a> {
         // Cells that fail by about as much as the nearest are ordered by their values, those with a further doubt last.
         if let Some(&(_, first)) = ruled_out.first().filter(|(_, first)| first.kind == ObstacleKind::Failure) {
             let count = ruled_out.iter().take_while(|(_, own)| own.is_as_near_as(&first)).count();
-            let cost = |cell: &Cell<'_>| cost(cells.figure, cell.size());
+            let cost = |cell: &Cell<'_>| cost(cells.metric, cell.size());
             let is_doubted = |cell: &Cell<'_>| cell.handicap(&candidates, is_doubtful).is_some();
             ruled_out[..count]
                 .shared_sort_by(|(a, _), (b, _)| is_doubted(a).cmp(&is_doubted(b)).then(cost(a).total_cmp(&cost(b))));
         }
         let differences = ranked.iter().skip(1).map(|&other| difference(cells, [ranked[0], other])).collect();
-        let nearest = if ranked.is_empty() { nearest(cells.figure, &ruled_out) } else { Vec::new() };
+        let nearest = if ranked.is_empty() { nearest(cells.metric, &ruled_out) } else { Vec::new() };
         Self { row, ranked, differences, ruled_out, nearest, has_sound }
     }
 }
 
-fn nearest<'a>(figure: Figure, ruled_out: &[(&'a Cell<'a>, Obstacle)]) -> Vec<&'a Cell<'a>> {
+fn nearest<'a>(metric: Metric, ruled_out: &[(&'a Cell<'a>, Obstacle)]) -> Vec<&'a Cell<'a>> {
     let is_as_near = |(cell, own): &&(&Cell<'_>, Obstacle)| {
         let (first, obstacle) = &ruled_out[0];
         // Clusters that never recovered tie, whatever their latency was before the fault.
         let are_down = own.kind == ObstacleKind::Outage && obstacle.kind == ObstacleKind::Outage;
-        let has_gap = figure.is_share() && (cell.size() - first.size()).abs() > MAX_SHARE_GAP;
+        let has_gap = metric.is_share() && (cell.size() - first.size()).abs() > MAX_SHARE_GAP;
         let is_equal = are_down || own.is_as_near_as(obstacle) && is_near(cell.size(), first.size()) && !has_gap;
-        let is_by_figure = |it: &Obstacle| it.missed.is_some_and(|(Metric(missed), _)| missed == figure);
+        let is_by_metric = |it: &Obstacle| it.missed.is_some_and(|(MetricName(missed), _)| missed == metric);
         let [[low, high], [first_low, first_high]] = [cell, first].map(|it| it.compared().ends());
-        let overlaps = is_by_figure(own) && is_by_figure(obstacle) && low <= first_high && first_low <= high;
+        let overlaps = is_by_metric(own) && is_by_metric(obstacle) && low <= first_high && first_low <= high;
         let have_same_verdict_on_average = (own.distance > 1.0) == (obstacle.distance > 1.0);
         is_equal || overlaps && have_same_verdict_on_average && own.missed_conditions == obstacle.missed_conditions
     };
@@ -136,8 +136,8 @@ pub(super) fn sort_key(at: &Coordinates) -> Vec<(Option<u64>, &String)> {
 }
 
 /// Returns a number that is higher for a worse value.
-pub(super) fn cost(figure: Figure, value: f64) -> f64 {
-    if figure.more_is_better { -value } else { value }
+pub(super) fn cost(metric: Metric, value: f64) -> f64 {
+    if metric.more_is_better { -value } else { value }
 }
 
 /// Returns a number that orders differences: those that are shown by their size, then doubtful ones, and last ties.
@@ -163,7 +163,7 @@ pub(super) fn difference(all: &Cells<'_>, cells: [&Cell<'_>; 2]) -> Difference {
         let ratio = if ratio(base.value, other.value) > 1.0 { f64::INFINITY } else { 0.0 };
         return Difference::without_interval(ratio, if is_above { Evidence::Differs } else { Evidence::Bounded });
     }
-    let over_seeds = cells.map(|cell| cell.point.range_over_seeds(all.figure, cell.size()));
+    let over_seeds = cells.map(|cell| cell.point.range_over_seeds(all.metric, cell.size()));
     let chance = if !cells.iter().all(|cell| cell.point.is_simulated()) {
         Chance::Independent
     } else if over_seeds.iter().any(|[low, high]| low < high) {
@@ -172,7 +172,7 @@ pub(super) fn difference(all: &Cells<'_>, cells: [&Cell<'_>; 2]) -> Difference {
         Chance::Shared
     };
     let circumstances = Circumstances { chance, comparisons: all.comparisons, min_difference: MIN_DIFFERENCE };
-    let mut difference = Difference::between(all.figure, [base, other], circumstances);
+    let mut difference = Difference::between(all.metric, [base, other], circumstances);
     if chance == Chance::Election {
         // The timeouts bound what another seed can change, more exactly than a margin does.
         let [low, high] = range_of_ratios(over_seeds);
@@ -185,15 +185,15 @@ pub(super) fn difference(all: &Cells<'_>, cells: [&Cell<'_>; 2]) -> Difference {
             difference.evidence = Evidence::Noisy;
         }
     }
-    let worse = cells[usize::from(cost(all.figure, other.value) > cost(all.figure, base.value))];
+    let worse = cells[usize::from(cost(all.metric, other.value) > cost(all.metric, base.value))];
     // Waiting for `load.in_flight_limit` is no disturbance if that limit is the setting being compared.
     let compares_limits = cells[0].point.axis("in_flight_limit") != cells[1].point.axis("in_flight_limit");
     let disturbs =
         |kind: &WarningKind| kind.severity == WarningSeverity::Disturbing && !(compares_limits && kind.code == "late");
     let is_disturbed = worse.handicap(&cells, disturbs).is_some();
-    let is_luck = cells[0].is_zero_by_chance(all.figure, other) || cells[1].is_zero_by_chance(all.figure, base);
-    let is_luck = is_luck || cells.iter().all(|cell| is_backoff(cell, all.figure)) && difference.factor() < MAX_BACKOFF;
-    let is_luck = is_luck || all.figure.name == "p50" && may_swap_medians(cells);
+    let is_luck = cells[0].is_zero_by_chance(all.metric, other) || cells[1].is_zero_by_chance(all.metric, base);
+    let is_luck = is_luck || cells.iter().all(|cell| is_backoff(cell, all.metric)) && difference.factor() < MAX_BACKOFF;
+    let is_luck = is_luck || all.metric.name == "p50" && may_swap_medians(cells);
     if is_luck || is_disturbed && difference.factor() < MAX_DISTURBANCE {
         difference.evidence = Evidence::Noisy;
     }
@@ -208,11 +208,11 @@ fn may_swap_medians(cells: [&Cell<'_>; 2]) -> bool {
 }
 
 /// Returns true for a tail latency of a few repetitions that retransmission timeouts decide. One more lost packet doubles it.
-fn is_backoff(cell: &Cell<'_>, figure: Figure) -> bool {
+fn is_backoff(cell: &Cell<'_>, metric: Metric) -> bool {
     const MIN_TIMEOUT_NS: f64 = 200e6;
     let is_lossy =
         cell.point.results.iter().any(|it| it.faults.is_empty()) && amount(cell.point.axis("loss")) > Some(0.0);
-    is_lossy && figure.quantile() >= Some(0.99) && cell.size() >= MIN_TIMEOUT_NS && cell.point.lines.len() < 5
+    is_lossy && metric.quantile() >= Some(0.99) && cell.size() >= MIN_TIMEOUT_NS && cell.point.lines.len() < 5
 }
 
 /// Returns the obstacle of a cell: its own, or a doubt that not all other candidates share.

@@ -1,7 +1,7 @@
 //! The guarantees that a setting gives up, for which it may be better than the others.
 
 use quorumbench_config::spec::ProtocolName;
-use quorumbench_config::spec::figures::Figure;
+use quorumbench_config::spec::metrics::Metric;
 
 use super::problems;
 use crate::points::{Point, amount};
@@ -17,10 +17,10 @@ pub(super) fn sacrifice(axis: &str, point: &Point) -> Option<&'static str> {
             problems::has(point, "timeout_too_short").then_some("a stall can depose a healthy leader")
         }
         "client_timeout" => may_time_out(point).then_some("commands can time out during an election"),
-        "resend" => (amount(value)? < point.value(Figure::known("p50"))?)
+        "resend" => (amount(value)? < point.value(Metric::known("p50"))?)
             .then_some("clients resend before a response can arrive"),
         "style" | "fanout" | "view_size" => {
-            let residue = point.value(Figure::known("stream-residue"))?;
+            let residue = point.value(Metric::known("stream-residue"))?;
             RESIDUES.iter().find(|&&(share, _)| residue > share).map(|&(_, text)| text)
         }
         _ => sacrifice_of_quorum(axis, point),
@@ -29,7 +29,7 @@ pub(super) fn sacrifice(axis: &str, point: &Point) -> Option<&'static str> {
 
 /// Returns whether the longest election that another seed could draw outlasts `load.timeout`.
 pub(super) fn may_time_out(point: &Point) -> bool {
-    let downtime = Figure::known("no-service");
+    let downtime = Metric::known("no-service");
     let longest = point.value(downtime).map(|value| point.range_over_seeds(downtime, value)[1]);
     amount(point.axis("client_timeout"))
         .zip(longest)

@@ -1,11 +1,11 @@
 //! The verdict of an SLO on a run.
 
-use quorumbench_config::spec::figures::Figure;
+use quorumbench_config::spec::metrics::Metric;
 use quorumbench_harness::results::WORLD;
 use serde_json::{Value as Json, json};
 
 use super::compliance::{Compliance, partly_met};
-use super::findings::{Metric, Miss, Slo, SloRate};
+use super::findings::{MetricName, Miss, Slo, SloRate};
 use super::ranking::cost;
 use super::remarks;
 use super::wording::miss_text;
@@ -19,7 +19,7 @@ use crate::points::{Group, LED_BY, Point, RATE, contenders};
 pub(super) fn judge(limits: &Limits, groups: &[Group]) -> Slo {
     let mut misses = Vec::new();
     for limit in limits.limits() {
-        let mut having: Vec<&Group> = groups.iter().filter(|it| it.family.has(limit.figure)).collect();
+        let mut having: Vec<&Group> = groups.iter().filter(|it| it.family.has(limit.metric)).collect();
         if having.iter().any(|group| !group.points.is_empty()) {
             having.retain(|group| !group.points.is_empty());
         } else {
@@ -70,7 +70,7 @@ pub(super) fn document(limits: &Limits, slo: &Slo, groups: &[Group]) -> Json {
 /// Returns one of the points whose value misses a limit, and one of those whose value would meet it: the nearest miss by
 /// value, and otherwise the worst.
 fn quoted_misses(limits: &Limits, limit: &Limit, group: &Group) -> Vec<Miss> {
-    let (metric, axes) = (Some(Metric(limit.figure)), group.axes_but(&[WORLD]));
+    let (metric, axes) = (Some(MetricName(limit.metric)), group.axes_but(&[WORLD]));
     let mut judged: Vec<&Point> = contenders(&group.points, |point| point);
     if judged.is_empty() {
         let (cause, at, scope) = (Cause::NotMeasured, Place::default(), Some(Scope::of(&[], &[], &axes)));
@@ -91,14 +91,14 @@ fn quoted_misses(limits: &Limits, limit: &Limit, group: &Group) -> Vec<Miss> {
     let nearest = |missing: Vec<(&Point, Cause)>| {
         let values = missing.iter().filter(|(_, cause)| matches!(cause, Cause::Value { .. }));
         let order = |a: &&(&Point, Cause), b: &&(&Point, Cause)| {
-            excess(limit.figure, a.1).total_cmp(&excess(limit.figure, b.1))
+            excess(limit.metric, a.1).total_cmp(&excess(limit.metric, b.1))
         };
         let &(point, cause) = values.min_by(order).or_else(|| missing.iter().max_by(order))?;
         Some(Miss {
             metric,
             cause,
-            is_lower_bound: point.is_cut_short(limit.figure),
-            is_without_fault: point.is_worst_without_fault(limit.figure),
+            is_lower_bound: point.is_cut_short(limit.metric),
+            is_without_fault: point.is_worst_without_fault(limit.metric),
             p99_before_fault_ns: p99_before_fault_ns(point, limit).filter(|_| matches!(cause, Cause::Value { .. })),
             at: Place::of(&point.at, &axes),
             repetitions: point.lines.len(),
@@ -115,13 +115,13 @@ fn quoted_misses(limits: &Limits, limit: &Limit, group: &Group) -> Vec<Miss> {
 fn p99_before_fault_ns(point: &Point, limit: &Limit) -> Option<f64> {
     let before = point.results.iter().map(|result| result.effects.first()?.usual_p99_ns);
     let highest = before.collect::<Option<Vec<u64>>>()?.into_iter().max()? as f64;
-    (limit.figure.name == "p99" && limit.admits(highest)).then_some(highest)
+    (limit.metric.name == "p99" && limit.admits(highest)).then_some(highest)
 }
 
 /// Returns a number that is higher for a worse miss.
-fn excess(figure: Figure, cause: Cause) -> f64 {
+fn excess(metric: Metric, cause: Cause) -> f64 {
     match cause {
-        Cause::Value { value } | Cause::Invalid { value, .. } | Cause::Unproven { value, .. } => cost(figure, value),
+        Cause::Value { value } | Cause::Invalid { value, .. } | Cause::Unproven { value, .. } => cost(metric, value),
         Cause::NeverEnded | Cause::UnfinishedTrials | Cause::Overloaded => f64::INFINITY,
         Cause::NotMeasured | Cause::TooFewCommands { .. } => f64::MIN,
     }
@@ -149,12 +149,12 @@ fn closest_miss(limits: &Limits, group: &Group, curve: &Curve<'_>) -> Miss {
     // A longer run may meet the limits at such a rate.
     let is_unjudged = |step: &&Step<'_>| matches!(limits.first_miss(step), Some((_, Cause::TooFewCommands { .. })));
     let step = curve.steps.iter().rfind(is_unjudged).unwrap_or_else(|| closest_step(limits, curve));
-    let (figure, cause) = limits.first_miss(step).unzip();
+    let (metric, cause) = limits.first_miss(step).unzip();
     Miss {
-        metric: figure.map(Metric),
+        metric: metric.map(MetricName),
         cause: cause.unwrap_or(Cause::Overloaded),
-        is_lower_bound: figure.is_some_and(|figure| step.point().is_cut_short(figure)),
-        is_without_fault: figure.is_some_and(|figure| step.point().is_worst_without_fault(figure)),
+        is_lower_bound: metric.is_some_and(|metric| step.point().is_cut_short(metric)),
+        is_without_fault: metric.is_some_and(|metric| step.point().is_worst_without_fault(metric)),
         p99_before_fault_ns: None,
         at: Place::of(&step.point().at, &group.axes_but(&[WORLD])),
         repetitions: step.point().lines.len(),

@@ -4,14 +4,14 @@ use std::collections::BTreeSet;
 
 use quorumbench_config::sorting::SharedSort;
 use quorumbench_config::spec::Question;
-use quorumbench_config::spec::figures::Figure;
+use quorumbench_config::spec::metrics::Metric;
 use quorumbench_harness::cluster::StageTimes;
 use quorumbench_harness::results::WORLD;
 
 use super::cells::{Cell, Cells, Row};
 use super::comparisons::Compared;
 use super::curves::Curves;
-use super::findings::{Best, Metric, Value, ValueRow, Values};
+use super::findings::{Best, MetricName, Value, ValueRow, Values};
 use crate::breakdowns::{BREAKDOWNS, Breakdown};
 use crate::curves::Curve;
 use crate::places::Place;
@@ -22,8 +22,8 @@ pub(super) fn of(groups: &[Group], compared: &Compared<'_>, question: &Question,
     for study in &compared.studies {
         let telling = study.asked().iter().filter(|cells| !cells.is_chance());
         for (index, cells) in telling.enumerate() {
-            let is_first = question.figures.first().map_or(index == 0, |first| *first == cells.figure);
-            let has_best = best.iter().any(|it| it.metric.0 == cells.figure && it.part == cells.layout.part);
+            let is_first = question.metrics.first().map_or(index == 0, |first| *first == cells.metric);
+            let has_best = best.iter().any(|it| it.metric.0 == cells.metric && it.part == cells.layout.part);
             // Without settings to rank, nothing else tells that curves with the same max throughput differ in latency.
             let is_at_equal_load = index == 0 && best.is_empty() && !study.at_light_load.is_empty();
             all.push(of_cells(
@@ -34,10 +34,10 @@ pub(super) fn of(groups: &[Group], compared: &Compared<'_>, question: &Question,
             ));
         }
     }
-    all.extend(compared.uncompared.iter().map(|cells| of_cells(cells, question, false, !question.figures.is_empty())));
+    all.extend(compared.uncompared.iter().map(|cells| of_cells(cells, question, false, !question.metrics.is_empty())));
     // Breakdowns and stages divide latencies, which a question about other metrics has no use for.
-    let is_latency = |figure: &Figure| figure.quantile().is_some() || figure.name == "mean";
-    let asks_for_latency = question.figures.is_empty() || question.figures.iter().any(is_latency);
+    let is_latency = |metric: &Metric| metric.quantile().is_some() || metric.name == "mean";
+    let asks_for_latency = question.metrics.is_empty() || question.metrics.iter().any(is_latency);
     let of_metrics = all.len();
     for (group, curves) in groups.iter().zip(&compared.curves) {
         all.extend(BREAKDOWNS.iter().flat_map(|breakdown| by_parts(breakdown, group, curves, question)));
@@ -53,7 +53,7 @@ pub(super) fn of(groups: &[Group], compared: &Compared<'_>, question: &Question,
 
 /// Returns the values of some cells. Those of the first metric get the question's references.
 fn of_cells(cells: &Cells<'_>, question: &Question, is_first: bool, is_main: bool) -> Values {
-    let Cells { figure, layout, .. } = cells;
+    let Cells { metric, layout, .. } = cells;
     let value = |cell: &Cell<'_>| {
         let is_here = |(axis, value): &(&str, String)| {
             cell.point.axis(axis) == value || cell.point.lines[0]["axes"][axis] == *value
@@ -61,7 +61,7 @@ fn of_cells(cells: &Cells<'_>, question: &Question, is_first: bool, is_main: boo
         let reference = question.reference.iter().find(|reference| reference.at.iter().all(is_here));
         let has_reference = cell.point.baseline_axis().is_none() && is_first;
         Value {
-            theory: cell.point.theory(*figure),
+            theory: cell.point.theory(*metric),
             reference: reference.filter(|_| has_reference).map(|reference| reference.value),
             ..cell.found()
         }
@@ -71,7 +71,7 @@ fn of_cells(cells: &Cells<'_>, question: &Question, is_first: bool, is_main: boo
         values: row.cells.iter().filter(|cell| cell.estimate.is_some()).map(value).collect(),
     };
     Values {
-        metric: Metric(*figure),
+        metric: MetricName(*metric),
         part: layout.part.clone(),
         is_main,
         by: layout.compared.iter().map(|axis| axis.name.clone()).collect(),
@@ -98,24 +98,24 @@ fn by_parts(breakdown: &Breakdown, group: &Group, curves: &Curves<'_>, question:
         }
     }
     let points = contenders(group.points.iter().filter(|point| !heavier.contains(&point.at)), |point| point);
-    let mut figures: Vec<Figure> = breakdown.told.iter().map(|name| Figure::known(name)).collect();
-    if let Some(&asked) = question.figures.iter().find(|it| it.percentile().is_some()) {
-        figures.retain(|figure| *figure != asked);
-        figures.insert(0, asked);
+    let mut metrics: Vec<Metric> = breakdown.told.iter().map(|name| Metric::known(name)).collect();
+    if let Some(&asked) = question.metrics.iter().find(|it| it.percentile().is_some()) {
+        metrics.retain(|metric| *metric != asked);
+        metrics.insert(0, asked);
     }
-    let row = |figure: Figure, point: &Point| {
+    let row = |metric: Metric, point: &Point| {
         let value = |name: String| {
-            let cell = Cell::of(point, (breakdown.figure)(figure, &name)?);
+            let cell = Cell::of(point, (breakdown.metric)(metric, &name)?);
             cell.value().is_finite().then(|| Value { name, ..cell.found() })
         };
         let values = (breakdown.parts)(point).into_iter().filter_map(value).collect();
         ValueRow { at: Place::of(&point.at, &group.axes_but(&[WORLD])), values }
     };
-    let values = |(index, &figure): (usize, &Figure)| {
-        let rows = points.iter().map(|point| row(figure, point)).collect();
-        divided(figure, breakdown.noun, points.len() == 1 || index == 0 && points.len() <= MAX_MAIN_POINTS, rows)
+    let values = |(index, &metric): (usize, &Metric)| {
+        let rows = points.iter().map(|point| row(metric, point)).collect();
+        divided(metric, breakdown.noun, points.len() == 1 || index == 0 && points.len() <= MAX_MAIN_POINTS, rows)
     };
-    figures.iter().enumerate().map(values).collect()
+    metrics.iter().enumerate().map(values).collect()
 }
 
 /// Returns the stages of the only point, unless it was overloaded. Those of its slowest commands are added if another stage leads.
@@ -129,7 +129,7 @@ fn by_stage(group: &Group) -> Vec<Values> {
         all.shared_sort_by(|a, b| b.1.total_cmp(&a.1));
         let all = [("total", times.sum())].into_iter().chain(all);
         let values = all.map(|(name, value)| Value { name: name.into(), value, ..Value::default() }).collect();
-        divided(Figure::known("mean"), "stage", true, vec![ValueRow { at: Place::default(), values }])
+        divided(Metric::known("mean"), "stage", true, vec![ValueRow { at: Place::default(), values }])
     };
     let longest =
         |times: StageTimes| times.named().into_iter().max_by(|a, b| a.1.total_cmp(&b.1)).map(|(name, _)| name);
@@ -143,7 +143,15 @@ fn by_stage(group: &Group) -> Vec<Values> {
 /// Most points whose parts are among the main values.
 const MAX_MAIN_POINTS: usize = 3;
 
-fn divided(figure: Figure, noun: &str, is_main: bool, rows: Vec<ValueRow>) -> Values {
-    let (metric, by) = (Metric(figure), vec![noun.into()]);
-    Values { metric, part: format!("by {noun}"), is_main, by, is_quantity: false, fixed: Place::default(), rows }
+fn divided(metric: Metric, noun: &str, is_main: bool, rows: Vec<ValueRow>) -> Values {
+    let by = vec![noun.into()];
+    Values {
+        metric: MetricName(metric),
+        part: format!("by {noun}"),
+        is_main,
+        by,
+        is_quantity: false,
+        fixed: Place::default(),
+        rows,
+    }
 }

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
 use clap::Args;
-use quorumbench_config::spec::figure_help;
+use quorumbench_config::spec::metric_help;
 use quorumbench_config::text::console::{CommandError, note, print};
 use quorumbench_config::text::terminal::{self, Column, visible, width, wrap};
 use quorumbench_harness::results::{Coordinates, RESULTS, SIDES, StoredRun, latest_runs, runs_in};
@@ -14,11 +14,12 @@ use super::gate::of_inconclusive_rows;
 use super::judgement::{AcrossSettings, Judgement, Request};
 use super::markdown::markdown;
 use super::settings::Difference;
-use super::words::{FIGURES, axes, by_importance, commits, figures_of, needs, ratio, sentence, short_verdict, unseen};
-use super::{CHANGED_DEFAULT, Comparison, ComparisonRow, ComparisonVerdict, Design, Metric};
+use super::words::{HEADINGS, axes, by_importance, cells_of, commits, needs, ratio, sentence, short_verdict, unseen};
+use super::{CHANGED_DEFAULT, Comparison, ComparisonRow, ComparisonVerdict, Design};
 use crate::lists::{grouped, listed};
 use crate::runs;
 use crate::verdict::{FailOn, Verdict};
+use quorumbench_config::spec::metrics::Metric;
 
 /// The version of `compare --json`.
 ///
@@ -211,7 +212,7 @@ fn columns(rows: &[&ComparisonRow], axes: &[&String]) -> Vec<Column> {
     }
     columns.push(Column::names("metric", rows.iter().map(|row| row.metric.label().to_owned())));
     for (at, rank) in [0, 0, 0, 0, 2, 1].into_iter().enumerate() {
-        columns.push(Column::figures(FIGURES[at], rank, rows.iter().map(|row| figures_of(row)[at].clone())));
+        columns.push(Column::numbers(HEADINGS[at], rank, rows.iter().map(|row| cells_of(row)[at].clone())));
     }
     columns.push(Column::names("verdict", rows.iter().map(|row| short_verdict(row))));
     columns
@@ -271,7 +272,7 @@ fn json_text(
 
 /// Parses the name of a figure.
 pub fn metric(name: &str) -> Result<Metric, String> {
-    Metric::named(name).ok_or_else(|| figure_help(name))
+    Metric::named(name).ok_or_else(|| metric_help(name))
 }
 
 /// Parses a percentage: `5%` is 0.05.

@@ -10,7 +10,7 @@
 //! The factors multiply. If other programs took half of a virtual machine's CPU time in both runs, p50 must rise by
 //! 1.05 x 1.5 x 1.3 = 2.05 times to count as worse. Counts of instructions, errors and losses are not affected.
 
-use quorumbench_config::spec::figures::Figure as Metric;
+use quorumbench_config::spec::metrics::Metric;
 use serde_json::Value as Json;
 
 use super::matching::Pair;
@@ -45,7 +45,7 @@ impl DisturbanceKind {
     /// Every kind.
     pub(super) const ALL: [Self; 4] = [Self::OtherPrograms, Self::Steal, Self::CoreDistance, Self::Drift];
 
-    /// Returns the figure in a result line. Core distances are logarithms, because they differ by factors.
+    /// Returns the metric in a result line. Core distances are logarithms, because they differ by factors.
     fn of(self, line: &Json) -> Option<f64> {
         let share = |name: &str| {
             let places = ["", "/real"].map(|place| format!("{place}/interference/{name}"));

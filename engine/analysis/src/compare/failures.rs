@@ -6,14 +6,15 @@
 
 use std::collections::BTreeSet;
 
-use quorumbench_config::spec::figures::{Scale, void};
+use quorumbench_config::spec::metrics::{Scale, void};
 use quorumbench_config::text::share_text;
 use quorumbench_harness::results::{Coordinates, PointWarning, StoredRun};
 use serde_json::Value as Json;
 
 use super::matching::Pair;
 use super::statistics::ratio;
-use super::{ComparisonRow, ComparisonVerdict, Design, Metric, Terms, judge};
+use super::{ComparisonRow, ComparisonVerdict, Design, Terms, judge};
+use quorumbench_config::spec::metrics::Metric;
 
 /// Key in the manifest of a program that ended with a failure, which stored no line for that repetition.
 pub const CRASHED: &str = "crashed";

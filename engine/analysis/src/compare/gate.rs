@@ -6,10 +6,11 @@
 use quorumbench_harness::results::{SIDES, StoredRun};
 
 use super::statistics::least_observations;
-use super::{Comparison, ComparisonRow, ComparisonVerdict, Design, Disturbance, Metric};
+use super::{Comparison, ComparisonRow, ComparisonVerdict, Design, Disturbance};
 use crate::lists::{distinct, listed};
 use crate::safety;
 use crate::verdict::{DOUBLING, Failure, Verdict};
+use quorumbench_config::spec::metrics::Metric;
 
 pub(super) fn verdict(comparison: &Comparison, runs: &[StoredRun; 2], allows_partial: bool) -> Verdict {
     if let Some(metrics) = metrics_of(comparison, &|row| row.verdict() == Some(ComparisonVerdict::Worse)) {

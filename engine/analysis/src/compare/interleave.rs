@@ -18,7 +18,7 @@ use std::time::{Duration, Instant};
 use std::{env, thread};
 
 use quorumbench_config::bundled;
-use quorumbench_config::spec::figures::void;
+use quorumbench_config::spec::metrics::void;
 use quorumbench_config::spec::{
     Point, Spec, is_of_question, is_of_repetitions, sets_auto_load, without_auto_load, without_question,
     without_repetitions,

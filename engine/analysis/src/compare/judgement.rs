@@ -3,14 +3,15 @@
 use std::collections::BTreeSet;
 
 use quorumbench_config::spec::Question;
-use quorumbench_config::spec::figures::Combine;
+use quorumbench_config::spec::metrics::Combine;
 use quorumbench_harness::results::{Coordinates, StoredRun, WORLD};
 
 use super::settings::{Difference, differences, set_aside};
-use super::{COUNTED_THRESHOLD, Comparison, Incomparable, Metric, THRESHOLD, Terms, gate};
+use super::{COUNTED_THRESHOLD, Comparison, Incomparable, THRESHOLD, Terms, gate};
 use crate::ratios::precision_of;
 use crate::subjects::{self, ProgramNames};
 use crate::verdict::Verdict;
+use quorumbench_config::spec::metrics::Metric;
 
 /// Options of a comparison.
 #[derive(Clone, Debug, Default)]
@@ -123,7 +124,7 @@ fn subjects_of(runs: &[StoredRun; 2]) -> Vec<String> {
 pub(crate) fn usual_metrics(runs: &[StoredRun], have_other_settings: bool) -> Vec<Metric> {
     let mut names = BTreeSet::new();
     let newest = runs.iter().rev().filter(|run| names.insert(run.name()));
-    let asked: Vec<Metric> = newest.flat_map(|run| Question::in_resolved(&run.manifest["spec"]).figures).collect();
+    let asked: Vec<Metric> = newest.flat_map(|run| Question::in_resolved(&run.manifest["spec"]).metrics).collect();
     // Simulated CPU time only prices the turns and frames that other settings bring about, and shorter waits take more turns.
     let is_priced = have_other_settings
         && runs.iter().flat_map(|run| run.points.keys()).all(|at| at.get(WORLD).is_some_and(|it| it == "virtual"));

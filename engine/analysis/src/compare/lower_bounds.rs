@@ -1,6 +1,6 @@
 //! Values that are only lower bounds, such as a downtime that lasted until the run ended.
 
-use quorumbench_config::spec::figures::Figure;
+use quorumbench_config::spec::metrics::Metric;
 use quorumbench_harness::diagnosis::doubts::is_cut_short;
 use quorumbench_harness::results::StoredRun;
 use serde_json::Value as Json;
@@ -8,7 +8,7 @@ use serde_json::Value as Json;
 use crate::estimate::Estimate;
 
 /// Returns true if the value of some repetitions could be larger, because the run or the clients gave up waiting.
-pub(crate) fn is_lower_bound<'a>(run: &StoredRun, metric: Figure, lines: impl IntoIterator<Item = &'a Json>) -> bool {
+pub(crate) fn is_lower_bound<'a>(run: &StoredRun, metric: Metric, lines: impl IntoIterator<Item = &'a Json>) -> bool {
     // The failed commands of a measured program did not time out, and are judged by their share.
     if run.manifest.get("program").is_some() {
         return false;
@@ -25,6 +25,6 @@ pub(crate) fn is_lower_bound<'a>(run: &StoredRun, metric: Figure, lines: impl In
 }
 
 /// Formats a value, with "at least" if it is a lower bound.
-pub(crate) fn text(metric: Figure, value: f64, is_lower_bound: bool) -> String {
+pub(crate) fn text(metric: Metric, value: f64, is_lower_bound: bool) -> String {
     if is_lower_bound { format!("at least {}", metric.text(value)) } else { metric.text(value) }
 }

@@ -1,10 +1,10 @@
-//! Matches the points, repetitions and figures of two runs, and finds those without a counterpart.
+//! Matches the points, repetitions and metrics of two runs, and finds those without a counterpart.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use quorumbench_config::sorting::InsertAll;
 use quorumbench_config::spec::ThreadsName;
-use quorumbench_config::spec::figures::{Figure as Metric, ResultKind, Unit, void};
+use quorumbench_config::spec::metrics::{Metric, ResultKind, Unit, void};
 use quorumbench_config::text::time_text;
 use quorumbench_harness::diagnosis::doubts::doubts;
 use quorumbench_harness::diagnosis::warnings::BUSY_MACHINE;
@@ -98,8 +98,8 @@ impl<'a> Pair<'a> {
         counters.find(|other| *other != first).map(|other| [first, other])
     }
 
-    /// Returns the figures that `of` finds in the lines of the base run and of the new one. Interleaved runs yield
-    /// only repetitions where both sides have the figure.
+    /// Returns the metrics that `of` finds in the lines of the base run and of the new one. Interleaved runs yield
+    /// only repetitions where both sides have the metric.
     pub(super) fn values(&self, design: Design, of: &dyn Fn(&Json) -> Option<f64>) -> [Vec<f64>; 2] {
         match design {
             Design::Samples => [self.base, self.new].map(|lines| lines.iter().filter_map(of).collect()),
@@ -207,7 +207,7 @@ pub(super) fn voids(pairs: &[Pair<'_>]) -> Vec<String> {
     notes
 }
 
-/// Returns a note with the number of points whose repetitions had different leaders, where figures depend on the leader.
+/// Returns a note with the number of points whose repetitions had different leaders, where metrics depend on the leader.
 pub(super) fn other_leaders(pairs: &[Pair<'_>]) -> Option<String> {
     let led_by = |line: &Json| Leaders::deserialize(&line["leaders"]).ok()?.that_matter(line["faults"][0].is_object());
     let differ = |pair: &&Pair<'_>| {
@@ -244,7 +244,7 @@ pub(super) fn stand_ins(pairs: &[Pair<'_>], metrics: &[Metric]) -> Vec<String> {
     metrics.iter().filter_map(note).collect()
 }
 
-/// Lists what the new run lacks: points of the base run, or figures of them.
+/// Lists what the new run lacks: points of the base run, or metrics of them.
 pub(super) fn lost(base: &StoredRun, new: &StoredRun, pairs: &[Pair<'_>], metrics: &[Metric]) -> Vec<String> {
     let mut lost = Vec::new();
     if pairs.len() < base.points.len() {

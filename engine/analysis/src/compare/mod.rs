@@ -14,7 +14,8 @@
 //! changes of the machine that affect both sides of a pair cancel out.
 //!
 //! ```
-//! use quorumbench_analysis::compare::{ComparisonVerdict, Design, Metric, judge};
+//! use quorumbench_analysis::compare::{ComparisonVerdict, Design, judge};
+//! use quorumbench_config::spec::metrics::Metric;
 //!
 //! let p99 = Metric::named("p99").expect("there is one");
 //! let before = [100.0, 101.0, 102.0, 103.0, 104.0, 105.0];
@@ -27,7 +28,7 @@
 use std::collections::BTreeSet;
 
 use quorumbench_config::sorting::SharedSort;
-use quorumbench_config::spec::figures::Scale;
+use quorumbench_config::spec::metrics::Scale;
 use quorumbench_harness::results::searched::SEARCHED;
 use quorumbench_harness::results::{Coordinates, StoredRun, WORLD};
 
@@ -66,7 +67,7 @@ use matching::{
     Axes, Pair, Sample, apart, circumstances, design, lost, only, other_defaults, other_leaders, other_origins, pairs,
     stand_ins, voids,
 };
-pub use quorumbench_config::spec::figures::{Figure as Metric, Unit};
+use quorumbench_config::spec::metrics::Metric;
 use settings::{Difference, disjoint};
 pub(crate) use settings::{differences as changed_settings, set_described_defaults_aside};
 use statistics::{ALPHA, benjamini_hochberg, detectable_change, median, observations_needed};
@@ -94,7 +95,7 @@ pub struct ComparisonRow {
     pub metric: Metric,
     /// Number of repetitions in the base run and in the new one.
     pub repetitions: [usize; 2],
-    /// Figures and verdict.
+    /// Metrics and verdict.
     pub judged: Judged,
     /// True if a repetition on either side is unfit as a reference, or the machine was disturbed.
     pub doubtful: bool,
@@ -158,7 +159,7 @@ pub struct Terms {
     pub threshold: f64,
     /// True to compare runs of different machines or builds.
     pub across_hosts: bool,
-    /// True to accept a new run that lacks points or figures of the base.
+    /// True to accept a new run that lacks points or metrics of the base.
     pub partial: bool,
 }
 
@@ -384,7 +385,7 @@ fn bounded(rows: &[ComparisonRow]) -> Option<String> {
     })
 }
 
-/// Threshold of measured figures, unless another is given.
+/// Threshold of measured metrics, unless another is given.
 pub(super) const THRESHOLD: f64 = 0.05;
 /// Threshold of counts of instructions, unless another is given.
 pub(crate) const COUNTED_THRESHOLD: f64 = 0.01;

@@ -42,7 +42,7 @@ pub(crate) fn axes(comparison: &Comparison) -> Vec<&String> {
     Vec::from_iter(comparison.rows.iter().flat_map(|row| row.point.keys()).collect::<BTreeSet<_>>())
 }
 
-pub(super) const FIGURES: [&str; 6] = ["base", "new", "ratio", "95 % interval", "p", "runs"];
+pub(super) const HEADINGS: [&str; 6] = ["base", "new", "ratio", "95 % interval", "p", "runs"];
 
 /// Names the commits, unless they are equal.
 pub(crate) fn commits(base: &StoredRun, new: &StoredRun) -> Option<String> {
@@ -50,7 +50,7 @@ pub(crate) fn commits(base: &StoredRun, new: &StoredRun) -> Option<String> {
     (base != new).then(|| format!("Commits: {base} in base, {new} in new"))
 }
 
-pub(crate) fn figures_of(row: &ComparisonRow) -> [String; 6] {
+pub(crate) fn cells_of(row: &ComparisonRow) -> [String; 6] {
     let judged = &row.judged;
     let [low, high] = judged.interval;
     let [base, new] = row.repetitions;

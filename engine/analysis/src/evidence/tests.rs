@@ -52,7 +52,7 @@ impl Windows {
 /// Measures candidates of these speeds in shuffled rounds until all ratios are known to 5 %, and returns each pair's, with the
 /// true ratio.
 fn run(machine: Machine, seed: u64, speeds: &[f64]) -> Vec<(Difference, f64)> {
-    let figure = Figure::known("throughput");
+    let metric = Metric::known("throughput");
     let mut windows = Windows { machine, prng: Prng::new(seed), count: 0, noise: 0.0, is_slow: false };
     let mut lines = vec![Vec::new(); speeds.len()];
     let mut order: Vec<usize> = (0..speeds.len()).collect();
@@ -66,11 +66,11 @@ fn run(machine: Machine, seed: u64, speeds: &[f64]) -> Vec<(Difference, f64)> {
             }
         }
         let estimates: Vec<Estimate> =
-            lines.iter().map(|lines| Estimate::of_lines(figure, lines).expect("values")).collect();
+            lines.iter().map(|lines| Estimate::of_lines(metric, lines).expect("values")).collect();
         let pairs = (0..speeds.len()).flat_map(|other| (0..other).map(move |base| (base, other)));
         let compare = |(base, other): (usize, usize)| {
             (
-                Difference::between(figure, [&estimates[base], &estimates[other]], circumstances),
+                Difference::between(metric, [&estimates[base], &estimates[other]], circumstances),
                 speeds[other] / speeds[base],
             )
         };
@@ -88,13 +88,13 @@ const fn circumstances(chance: Chance, comparisons: usize) -> Circumstances {
 }
 
 /// Compares two samples of a metric, in an answer with twenty comparisons.
-fn evidence(metric: &str, samples: [&[f64]; 2], chance: Chance) -> Evidence {
-    let figure = Figure::known(metric);
+fn evidence(name: &str, samples: [&[f64]; 2], chance: Chance) -> Evidence {
+    let metric = Metric::known(name);
     let [base, other] = samples.map(|values| Estimate {
         rounds: (0..values.len() as u64).collect(),
-        ..Estimate::of(figure, values.to_vec()).expect("values")
+        ..Estimate::of(metric, values.to_vec()).expect("values")
     });
-    Difference::between(figure, [&base, &other], circumstances(chance, 20)).evidence
+    Difference::between(metric, [&base, &other], circumstances(chance, 20)).evidence
 }
 
 /// Returns the percentage of runs in which any comparison is as `is_counted` says.

@@ -2,11 +2,11 @@
 
 use std::fmt::Write as _;
 
-use quorumbench_config::spec::figures::ResultKind;
+use quorumbench_config::spec::metrics::ResultKind;
 use quorumbench_harness::results::StoredRun;
 
 use super::document::{ExportFile, Labels, percent_encoded};
-use crate::compare::{Metric, Unit};
+use quorumbench_config::spec::metrics::{Metric, Unit};
 
 /// Returns a line for each point and repetition, after the properties of the host by which benchstat groups.
 pub(super) fn benchstat(run: &StoredRun, metrics: &[Metric]) -> Vec<ExportFile> {

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 
 use clap::{Args, ValueEnum as _};
 use quorumbench_config::sorting::SharedSort;
-use quorumbench_config::spec::figures::Figure;
+use quorumbench_config::spec::metrics::Metric;
 use quorumbench_config::text::console::{CommandError, note, print_data};
 use quorumbench_harness::results::store::check_replaceable;
 use quorumbench_harness::results::{self, StoredRun, replace};
@@ -33,7 +33,7 @@ pub struct ExportArgs {
     /// A metric to export; may be given several times [default: all for csv and prometheus, and otherwise those that
     /// `quorumbench list metrics` marks]
     #[arg(long = "metric", value_name = "METRIC", value_parser = metric)]
-    metrics: Vec<Figure>,
+    metrics: Vec<Metric>,
     /// The output file, or folder for hgrm and github-action [default: standard output]
     #[arg(long, value_name = "PATH")]
     out: Option<PathBuf>,
@@ -63,9 +63,9 @@ impl ExportArgs {
                 "this format exports whole results, not single metrics: leave --metric out",
             ));
         }
-        let named = Figure::all().filter(|figure| self.metrics.contains(figure));
+        let named = Metric::all().filter(|metric| self.metrics.contains(metric));
         let named =
-            named.chain(self.metrics.iter().copied().filter(|figure| !Figure::all().any(|each| each == *figure)));
+            named.chain(self.metrics.iter().copied().filter(|metric| !Metric::all().any(|each| each == *metric)));
         let mut paths = results::runs_in(&self.runs);
         if !self.format.takes_several() {
             // An interleaved run is represented by its new build.
@@ -78,10 +78,10 @@ impl ExportArgs {
             runs.dedup_by(|one, other| one.manifest == other.manifest && one.points == other.points);
             one_experiment(&runs)?;
         }
-        let figures = if self.metrics.is_empty() { self.format.usual_figures(&runs) } else { named.collect() };
-        let documents = if self.wide { wide_of(&runs, &figures) } else { export_of(&runs, self.format, &figures) };
+        let metrics = if self.metrics.is_empty() { self.format.usual_metrics(&runs) } else { named.collect() };
+        let documents = if self.wide { wide_of(&runs, &metrics) } else { export_of(&runs, self.format, &metrics) };
         if !documents.is_empty() {
-            notes(&runs, self.format, &figures).iter().for_each(|line| note(&format!("note: {line}")));
+            notes(&runs, self.format, &metrics).iter().for_each(|line| note(&format!("note: {line}")));
         }
         match (&self.out, &documents[..]) {
             (_, []) if paths.len() > 1 => Err(CommandError::usage(

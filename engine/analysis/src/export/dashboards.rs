@@ -5,7 +5,7 @@ use quorumbench_harness::results::StoredRun;
 use serde_json::{Map, Value as Json, json};
 
 use super::document::{ExportFile, Labels, Summary, percent_encoded, summaries};
-use crate::compare::Metric;
+use quorumbench_config::spec::metrics::Metric;
 
 /// Returns Bencher's metric format. Names begin with the experiment's, because a project has a single list of benchmarks.
 pub(super) fn bencher(run: &StoredRun, metrics: &[Metric]) -> Vec<ExportFile> {

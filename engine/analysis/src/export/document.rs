@@ -3,14 +3,14 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
-use quorumbench_config::spec::figures::Combine;
+use quorumbench_config::spec::metrics::Combine;
 use quorumbench_harness::results::{Coordinates, StoredRun};
 use serde_json::Value as Json;
 
-use crate::compare::Metric;
 use crate::defaults::open_axes;
 use crate::estimate::Estimate;
 use crate::lists::bounds;
+use quorumbench_config::spec::metrics::Metric;
 
 /// File in an export format.
 #[derive(Clone, Debug, PartialEq, Eq)]

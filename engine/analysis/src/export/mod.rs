@@ -23,7 +23,7 @@
 //! # Ok::<(), quorumbench_harness::results::ReadError>(())
 //! ```
 
-use quorumbench_config::spec::figures::Figure;
+use quorumbench_config::spec::metrics::Metric;
 use quorumbench_harness::results::StoredRun;
 use serde_json::{Value as Json, json};
 
@@ -70,12 +70,12 @@ impl Format {
         matches!(self, Self::Hgrm | Self::GithubAction)
     }
 
-    /// Returns the figures to export if none are named. Services that draw each figure get those that are compared by default.
-    fn usual_figures(self, runs: &[StoredRun]) -> Vec<Figure> {
-        let counters = Figure::of_counters(runs.iter().flat_map(|run| run.points.values().flatten()));
-        Figure::all()
+    /// Returns the metrics to export if none are named. Services that draw each metric get those that are compared by default.
+    fn usual_metrics(self, runs: &[StoredRun]) -> Vec<Metric> {
+        let counters = Metric::of_counters(runs.iter().flat_map(|run| run.points.values().flatten()));
+        Metric::all()
             .chain(counters)
-            .filter(|figure| figure.by_default || matches!(self, Self::Csv | Self::Prometheus))
+            .filter(|metric| metric.by_default || matches!(self, Self::Csv | Self::Prometheus))
             .collect()
     }
 }
@@ -85,30 +85,30 @@ impl Format {
 ///
 /// Missing metrics are null in `json`, and left out elsewhere.
 pub fn export(runs: &[StoredRun], format: Format) -> Vec<ExportFile> {
-    export_of(runs, format, &format.usual_figures(runs))
+    export_of(runs, format, &format.usual_metrics(runs))
 }
 
-/// Exports these figures, in the formats that have figures.
-fn export_of(runs: &[StoredRun], format: Format, figures: &[Figure]) -> Vec<ExportFile> {
+/// Exports these metrics, in the formats that have metrics.
+fn export_of(runs: &[StoredRun], format: Format, metrics: &[Metric]) -> Vec<ExportFile> {
     let each =
-        |one: fn(&StoredRun, &[Figure]) -> Vec<ExportFile>| runs.iter().flat_map(|run| one(run, figures)).collect();
+        |one: fn(&StoredRun, &[Metric]) -> Vec<ExportFile>| runs.iter().flat_map(|run| one(run, metrics)).collect();
     match format {
         Format::Hlog => runs.iter().flat_map(histograms::hlog).collect(),
         Format::Hgrm => runs.iter().flat_map(histograms::hgrm).collect(),
-        Format::Csv => tables::csv(runs, figures),
+        Format::Csv => tables::csv(runs, metrics),
         Format::Json => vec![whole(runs)],
         Format::Benchstat => each(benchstat::benchstat),
         Format::Bencher => each(dashboards::bencher),
         Format::GithubAction => each(dashboards::github_action),
         Format::Otava if runs.is_empty() => Vec::new(),
-        Format::Otava => otava::History::of(runs, figures).documents(),
+        Format::Otava => otava::History::of(runs, metrics).documents(),
         Format::Prometheus => each(prometheus::prometheus),
     }
 }
 
 /// Returns notes on runs that the files leave out.
-fn notes(runs: &[StoredRun], format: Format, figures: &[Figure]) -> Vec<String> {
-    let mut notes = if format == Format::Otava { otava::History::of(runs, figures).notes() } else { Vec::new() };
+fn notes(runs: &[StoredRun], format: Format, metrics: &[Metric]) -> Vec<String> {
+    let mut notes = if format == Format::Otava { otava::History::of(runs, metrics).notes() } else { Vec::new() };
     for run in runs.iter().filter(|run| acknowledges_early(run.points.values().flatten())) {
         notes.push(format!(
             "{} has points whose system acknowledged writes before replicating or syncing them; its report names them",

@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use quorumbench_config::sorting::InsertAll;
-use quorumbench_config::spec::figures::{Figure, void};
+use quorumbench_config::spec::metrics::{Metric, void};
 use quorumbench_harness::results::{Machines, StoredRun};
 use serde_json::Value as Json;
 
@@ -26,13 +26,13 @@ impl<'a> History<'a> {
     /// Combines runs, which are sorted from the oldest to the newest. A point has the same name in all of them.
     ///
     /// The columns are those that all sound runs have. A run is not sound if it ended early, answered nothing at some
-    /// point, or lacks figures that runs before and after it have. Such runs are left out unless they have all
+    /// point, or lacks metrics that runs before and after it have. Such runs are left out unless they have all
     /// columns.
     ///
     /// A new point therefore becomes a column once all given runs have it.
-    pub(super) fn of(runs: &'a [StoredRun], wanted: &[Figure]) -> Self {
+    pub(super) fn of(runs: &'a [StoredRun], wanted: &[Metric]) -> Self {
         let labels = Labels::of(runs);
-        let figures = |run: &StoredRun| -> Figures {
+        let metrics = |run: &StoredRun| -> Figures {
             let of_point = |(point, lines): (_, &Vec<Json>)| {
                 let label = labels.name(run, point);
                 summaries(lines, wanted)
@@ -41,16 +41,16 @@ impl<'a> History<'a> {
             };
             run.points.iter().flat_map(of_point).insert_all()
         };
-        let all: Vec<(&StoredRun, Figures)> = runs.iter().map(|run| (run, figures(run))).collect();
+        let all: Vec<(&StoredRun, Figures)> = runs.iter().map(|run| (run, metrics(run))).collect();
         let gaps = gaps(&all);
         let sound = all.iter().enumerate().filter(|(place, (run, _))| !gaps.contains(place) && is_sound(run));
-        let sound: Vec<&Figures> = sound.map(|(_, (_, figures))| figures).collect();
-        let asked = if sound.is_empty() { all.iter().map(|(_, figures)| figures).collect() } else { sound };
-        let is_common = |column: &&String| asked.iter().all(|figures| figures.contains_key(*column));
+        let sound: Vec<&Figures> = sound.map(|(_, (_, metrics))| metrics).collect();
+        let asked = if sound.is_empty() { all.iter().map(|(_, metrics)| metrics).collect() } else { sound };
+        let is_common = |column: &&String| asked.iter().all(|metrics| metrics.contains_key(*column));
         let columns: BTreeSet<String> = asked[0].keys().filter(is_common).cloned().collect();
-        let lacks = |figures: &Figures| columns.iter().filter(|column| !figures.contains_key(*column)).count();
-        let (whole, others): (Vec<_>, Vec<_>) = all.into_iter().partition(|(_, figures)| lacks(figures) == 0);
-        let left_out = others.iter().map(|(run, figures)| (*run, lacks(figures))).collect();
+        let lacks = |metrics: &Figures| columns.iter().filter(|column| !metrics.contains_key(*column)).count();
+        let (whole, others): (Vec<_>, Vec<_>) = all.into_iter().partition(|(_, metrics)| lacks(metrics) == 0);
+        let left_out = others.iter().map(|(run, metrics)| (*run, lacks(metrics))).collect();
         Self { rows: whole, columns, left_out }
     }
 
@@ -63,10 +63,10 @@ impl<'a> History<'a> {
         let head = ["time", "commit", "branch"].into_iter().chain(self.columns.iter().map(String::as_str));
         let mut table: Vec<Vec<String>> = vec![head.map(as_text).collect()];
         let mut machines = Machines::default();
-        for (run, figures) in &self.rows {
+        for (run, metrics) in &self.rows {
             let head = [run.started(), &run.commit, &machines.name(run)].map(as_text);
-            let figures = self.columns.iter().map(|column| figures[column].to_string());
-            table.push(head.into_iter().chain(figures).collect());
+            let metrics = self.columns.iter().map(|column| metrics[column].to_string());
+            table.push(head.into_iter().chain(metrics).collect());
         }
         vec![ExportFile::new("otava.csv", csv_text(&table))]
     }
@@ -81,11 +81,11 @@ impl<'a> History<'a> {
     }
 }
 
-/// Returns the indices of runs that lack figures which runs before and after them have.
+/// Returns the indices of runs that lack metrics which runs before and after them have.
 fn gaps(all: &[(&StoredRun, Figures)]) -> BTreeSet<usize> {
     let mut places: BTreeMap<&str, Vec<usize>> = BTreeMap::new();
-    for (place, (_, figures)) in all.iter().enumerate() {
-        figures.keys().for_each(|column| places.entry(column).or_default().push(place));
+    for (place, (_, metrics)) in all.iter().enumerate() {
+        metrics.keys().for_each(|column| places.entry(column).or_default().push(place));
     }
     let between = |places: Vec<usize>| places.windows(2).flat_map(|pair| pair[0] + 1..pair[1]).collect::<Vec<_>>();
     places.into_values().flat_map(between).collect()

@@ -7,7 +7,7 @@ use quorumbench_harness::results::StoredRun;
 use serde_json::Value as Json;
 
 use super::document::{ExportFile, Labels};
-use crate::compare::{Metric, Unit};
+use quorumbench_config::spec::metrics::{Metric, Unit};
 
 /// Returns a gauge for each metric, with a sample for each point and repetition, labelled with the axes that vary.
 pub(super) fn prometheus(run: &StoredRun, metrics: &[Metric]) -> Vec<ExportFile> {

@@ -4,7 +4,7 @@ use quorumbench_harness::results::{Coordinates, StoredRun};
 use serde_json::Value as Json;
 
 use super::document::{ExportFile, Labels, Summary, summaries};
-use crate::compare::{Metric, Unit};
+use quorumbench_config::spec::metrics::{Metric, Unit};
 
 /// Returns the long form: a line for each point, repetition and metric, with a column for each axis that varies in
 /// any run.
@@ -50,8 +50,8 @@ pub(super) fn wide_of(runs: &[StoredRun], metrics: &[Metric]) -> Vec<ExportFile>
             let summary = summaries.iter().find(|summary| summary.metric == *metric);
             summary.map_or_else(String::new, |summary| summary.value.to_string())
         };
-        let figures = metrics.iter().map(value);
-        table.push(beginning.into_iter().chain([repetitions.to_string()]).chain(figures).collect());
+        let values = metrics.iter().map(value);
+        table.push(beginning.into_iter().chain([repetitions.to_string()]).chain(values).collect());
     }
     documents(&table)
 }

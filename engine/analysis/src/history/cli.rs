@@ -17,13 +17,13 @@ use super::series::Series;
 use super::tracking::Tracking;
 use super::verdict::{Change, SeriesVerdict, Tracked};
 use super::words::is_in_action;
-use crate::compare::Metric;
 use crate::compare::cli::{metric, percent};
 use crate::compare::judgement::usual_metrics;
 use crate::compare::statistics::median;
 use crate::lists::{bounds, listed};
 use crate::runs;
 use crate::verdict::{FailOn, Verdict};
+use quorumbench_config::spec::metrics::Metric;
 
 /// The version of `history --json`.
 pub(crate) const HISTORY_SCHEMA: &str = "quorumbench.history/1";

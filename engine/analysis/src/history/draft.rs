@@ -12,11 +12,12 @@ use super::readings::Reading;
 use super::reference::{self, Reference};
 use super::series::Series;
 use super::verdict::{CERTAIN_RATIO, MIN_SETTLED, SeriesVerdict, Tracked, worsening};
-use crate::compare::{COUNTED_THRESHOLD, Metric, THRESHOLD};
+use crate::compare::{COUNTED_THRESHOLD, THRESHOLD};
 use crate::curves::TWO_STEPS;
 use crate::defaults::Defaults;
 use crate::max_throughput_of_runs::HIGHEST_RATE;
 use crate::verdict::DOUBLING;
+use quorumbench_config::spec::metrics::Metric;
 
 /// Metrics to track, and the strictness of the verdicts.
 #[derive(Clone, Debug)]

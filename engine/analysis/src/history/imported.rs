@@ -11,7 +11,7 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, UNIX_EPOCH};
 
 use quorumbench_config::sorting::SharedSort;
-use quorumbench_config::spec::figures::{Scale, less, more};
+use quorumbench_config::spec::metrics::{Scale, less, more};
 use quorumbench_config::spec::{duration_ns, size_bytes};
 use quorumbench_config::text::console::CommandError;
 use quorumbench_config::text::files::MAX_HISTORY;
@@ -21,10 +21,10 @@ use serde::Deserialize;
 use serde_json::{Deserializer, Value as Json, json};
 
 use super::verdict::CERTAIN_RATIO;
-use crate::compare::Metric;
 use crate::compare::statistics::{median, ratio};
 use crate::lists::grouped;
 use crate::runs;
+use quorumbench_config::spec::metrics::Metric;
 
 /// Reads stored and imported runs, sorted by start time.
 pub(crate) fn read_runs(paths: &[PathBuf], notes: &mut Vec<String>) -> Result<Vec<StoredRun>, CommandError> {

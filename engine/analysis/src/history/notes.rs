@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use quorumbench_config::spec::figures::void;
+use quorumbench_config::spec::metrics::void;
 use quorumbench_harness::diagnosis::doubts::warned;
 use quorumbench_harness::results::StoredRun;
 use quorumbench_machines::host::fingerprint::CARGO_PROFILE;

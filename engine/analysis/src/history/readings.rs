@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use quorumbench_config::sorting::{InsertAll, SharedSort};
-use quorumbench_config::spec::figures::Combine;
+use quorumbench_config::spec::metrics::Combine;
 use quorumbench_harness::diagnosis::warnings::BUSY_MACHINE;
 use quorumbench_harness::results::{Coordinates, PointWarning, StoredRun, WORLD, counter_of};
 use quorumbench_machines::host::Interference;
@@ -14,13 +14,14 @@ use super::series::RunValue;
 use crate::compare::gate::worst_case;
 use crate::compare::lower_bounds::is_lower_bound;
 use crate::compare::statistics::{median, ratio};
-use crate::compare::{Design, Metric, failed_share, gated_value, is_exact, share_metric};
+use crate::compare::{Design, failed_share, gated_value, is_exact, share_metric};
 use crate::estimate::Estimate;
 use crate::lists::grouped;
 use crate::max_throughput_of_runs::{HIGHEST_RATE, MaxThroughputs};
 use crate::points::RATE;
 use crate::safety::acknowledges_early;
 use crate::verdict::DOUBLING;
+use quorumbench_config::spec::metrics::Metric;
 
 /// Returns the values of a metric in a run, each with its point. The throughput of a searched curve is its highest rate.
 pub(super) fn readings<'a>(

@@ -7,7 +7,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use quorumbench_config::sorting::SharedSort;
-use quorumbench_config::spec::figures::Combine;
+use quorumbench_config::spec::metrics::Combine;
 use quorumbench_harness::results::searched::SEARCHED;
 use quorumbench_harness::results::{SIDES, StoredRun};
 use quorumbench_machines::host::fingerprint::CARGO_PROFILE;

@@ -3,8 +3,8 @@
 use quorumbench_harness::results::Coordinates;
 
 use super::changes;
-use crate::compare::Metric;
 use crate::lists::listed;
+use quorumbench_config::spec::metrics::Metric;
 
 /// Values of one metric at one point.
 #[derive(Clone, Debug)]

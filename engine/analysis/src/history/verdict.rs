@@ -3,7 +3,8 @@
 use super::levels::{Levels, MIN_STEADY};
 use super::series::{RunValue, Series};
 use crate::compare::statistics::ratio;
-use crate::compare::{COUNTED_THRESHOLD, Metric, THRESHOLD};
+use crate::compare::{COUNTED_THRESHOLD, THRESHOLD};
+use quorumbench_config::spec::metrics::Metric;
 
 /// A series with all that was found in it.
 #[derive(Clone, Debug)]

@@ -1,7 +1,7 @@
 //! Ranges and ticks of axes.
 
 use quorumbench_config::sorting::SharedSort;
-use quorumbench_config::spec::figures::{Figure, Scale};
+use quorumbench_config::spec::metrics::{Metric, Scale};
 use quorumbench_config::text::{digits, short_time_text, thousands, three_digits, time_text, trimmed};
 
 use super::document::{Axis, ReportUnit};
@@ -171,8 +171,8 @@ impl Axis {
 }
 
 impl ReportUnit {
-    pub fn of(figure: Figure) -> Self {
-        match figure.scale {
+    pub fn of(metric: Metric) -> Self {
+        match metric.scale {
             Scale::PerSecond => Self::PerSecond,
             Scale::Time => Self::Nanoseconds,
             Scale::Share | Scale::Percent => Self::Share,

@@ -1,7 +1,7 @@
 //! The cells of the answer, as bars.
 
 use quorumbench_config::sorting::InsertAll;
-use quorumbench_config::spec::figures::Figure;
+use quorumbench_config::spec::metrics::Metric;
 use quorumbench_config::text::thousands;
 
 use super::document::{Bar, BarGroup, Bars, LegendEntry, ReportUnit, Section};
@@ -16,7 +16,7 @@ use crate::lists::{bounds, distinct};
 use crate::max_throughput::MAX_THROUGHPUT;
 use crate::points::Point;
 
-/// Returns a chart for each figure of the answer.
+/// Returns a chart for each metric of the answer.
 pub(super) fn section(
     cells: &[Cells<'_>],
     overloads: &Overloads<'_>,
@@ -31,7 +31,7 @@ pub(super) fn section(
     let mut shown = cells.iter().flat_map(Cells::shown).flat_map(|row| &row.cells);
     let has_baselines = shown.any(|cell| cell.point.baseline_axis().is_some());
     let baselines = if has_baselines { " Grey: the baselines, which do less than the others." } else { "" };
-    let has_slo = cells.iter().any(|cells| slo.limits(cells.figure));
+    let has_slo = cells.iter().any(|cells| slo.limits(cells.metric));
     let worst = if has_slo { " Beside an SLO, they reach to the worst repetition, by which it is judged." } else { "" };
     let text = format!(
         "Thin lines are the range of up to five repetitions, or else a 95 % interval.{worst}{baselines} A hollow bar is doubtful, \
@@ -41,7 +41,7 @@ pub(super) fn section(
 }
 
 fn drawn(cells: &Cells<'_>, overloads: &Overloads<'_>, id: String, slo: &SloLines, layout: &mut PageLayout) -> Bars {
-    let figure = cells.figure;
+    let metric = cells.metric;
     let all = || cells.shown().flat_map(|row| &row.cells);
     let names = distinct(all().map(|cell| &cell.name));
     let keys: std::collections::BTreeMap<&str, usize> = names.iter().map(String::as_str).zip(0..).insert_all();
@@ -50,7 +50,7 @@ fn drawn(cells: &Cells<'_>, overloads: &Overloads<'_>, id: String, slo: &SloLine
     for cell in all() {
         let key = &mut legend[keys[cell.name.as_str()]];
         if cell.name.is_empty() {
-            key.name = figure.title();
+            key.name = metric.title();
         } else if cell.point.baseline_axis().is_some() {
             key.colour = COLOURS;
         }
@@ -61,7 +61,7 @@ fn drawn(cells: &Cells<'_>, overloads: &Overloads<'_>, id: String, slo: &SloLine
     }
     // An SLO is judged by the worst repetition.
     let range = |estimate: &Estimate| match estimate.interval {
-        Some(_) if slo.limits(figure) && !estimate.is_of_trials => Some(bounds(estimate.values.iter().copied())),
+        Some(_) if slo.limits(metric) && !estimate.is_of_trials => Some(bounds(estimate.values.iter().copied())),
         interval => interval,
     };
     let groups = cells.shown().map(|row| {
@@ -71,11 +71,11 @@ fn drawn(cells: &Cells<'_>, overloads: &Overloads<'_>, id: String, slo: &SloLine
                 key: keys[cell.name.as_str()],
                 value: estimate.value,
                 range: range(estimate).filter(|[_, high]| high.is_finite()),
-                part: until_a_leader(figure, cell.point),
+                part: until_a_leader(metric, cell.point),
                 doubts: cell.marks(),
             })
         });
-        let losses = row.cells.iter().filter_map(|cell| lost_writes(figure, &cell.name, cell.point));
+        let losses = row.cells.iter().filter_map(|cell| lost_writes(metric, &cell.name, cell.point));
         let name: Vec<String> = [row.name.clone()].into_iter().filter(|name| !name.is_empty()).chain(losses).collect();
         BarGroup { name: name.join("; "), bars: bars.collect() }
     });
@@ -83,17 +83,17 @@ fn drawn(cells: &Cells<'_>, overloads: &Overloads<'_>, id: String, slo: &SloLine
     let bars = || groups.iter().flat_map(|group| &group.bars);
     let spreads = all().filter_map(|cell| {
         let estimate = cell.estimate.as_ref().filter(|estimate| estimate.value.is_finite())?;
-        let is_overloaded = overloads.contains(cell.point) && figure.name != MAX_THROUGHPUT.name;
+        let is_overloaded = overloads.contains(cell.point) && metric.name != MAX_THROUGHPUT.name;
         Some(Spread { value: estimate.value, range: range(estimate), is_overloaded })
     });
-    let mut lengths = extent::of(ReportUnit::of(figure), spreads);
-    layout.slos.extend(slo.line(figure, &mut lengths).map(|line| (id.clone(), line)));
+    let mut lengths = extent::of(ReportUnit::of(metric), spreads);
+    layout.slos.extend(slo.line(metric, &mut lengths).map(|line| (id.clone(), line)));
     let max = lengths.into_iter().fold(0.0, f64::max);
     let fixed = cells.shown().map(|row| &row.fixed).max_by_key(|fixed| fixed.len()).filter(|fixed| !fixed.is_empty());
     Bars {
         id,
         title: cells.title() + &fixed.map(|fixed| format!(" at {fixed}")).unwrap_or_default(),
-        unit: ReportUnit::of(figure),
+        unit: ReportUnit::of(metric),
         max: if max > 0.0 { max } else { 1.0 },
         part: if bars().any(|bar| bar.part.is_some()) { "until a new leader".into() } else { String::new() },
         legend,
@@ -102,15 +102,15 @@ fn drawn(cells: &Cells<'_>, overloads: &Overloads<'_>, id: String, slo: &SloLine
 }
 
 /// Names the lost writes of a point beside its downtime, which is short for a system that acknowledges writes and then loses them.
-fn lost_writes(figure: Figure, name: &str, point: &Point) -> Option<String> {
-    let lost = point.value(Figure::known("lost")).filter(|&lost| lost > 0.0 && figure.name == "no-service")?;
+fn lost_writes(metric: Metric, name: &str, point: &Point) -> Option<String> {
+    let lost = point.value(Metric::known("lost")).filter(|&lost| lost > 0.0 && metric.name == "no-service")?;
     let of = if name.is_empty() { String::new() } else { format!(" of {name}") };
     let runs = if point.results.len() > 1 { format!(" in {} runs", point.results.len()) } else { String::new() };
     Some(format!("lost writes{of}: {}{runs}", thousands(lost)))
 }
 
 /// Returns the part of a time without service that passed until a new leader, if a single fault caused it.
-fn until_a_leader(figure: Figure, point: &Point) -> Option<f64> {
+fn until_a_leader(metric: Metric, point: &Point) -> Option<f64> {
     let is_single = point.results.iter().all(|result| result.faults.len() == 1);
-    point.value(Figure::known("new-leader")).filter(|_| figure.name == "no-service" && is_single)
+    point.value(Metric::known("new-leader")).filter(|_| metric.name == "no-service" && is_single)
 }

@@ -1,6 +1,6 @@
 //! Latency by region and by operation, as bars and as a table.
 
-use quorumbench_config::spec::figures::Figure;
+use quorumbench_config::spec::metrics::Metric;
 
 use super::document::{Bar, BarGroup, Bars, Cell, Column, LegendEntry, ReportUnit, Section, Table, TableRow};
 use super::doubts::Overloads;
@@ -24,7 +24,7 @@ pub(super) fn section(breakdown: &Breakdown, group: &Group) -> Option<Section> {
         for name in ["p50", "p99"].iter().filter(|_| !points.is_empty()) {
             let id = format!("{}-{}", breakdown.id, bars.len() + 1);
             let title = with_detail(&format!("Latency ({name}) by {}", breakdown.noun), &title);
-            bars.push(Bars { id, title, ..chart(breakdown, Figure::known(name), &points, &rows, &parts, &overloads) });
+            bars.push(Bars { id, title, ..chart(breakdown, Metric::known(name), &points, &rows, &parts, &overloads) });
         }
     }
     bars.truncate(MAX_CHARTS);
@@ -38,7 +38,7 @@ pub(super) fn section(breakdown: &Breakdown, group: &Group) -> Option<Section> {
 
 fn chart(
     breakdown: &Breakdown,
-    figure: Figure,
+    metric: Metric,
     points: &[&Point],
     rows: &[&Varied],
     parts: &[String],
@@ -48,9 +48,9 @@ fn chart(
     let mut groups = Vec::new();
     for point in points {
         let bar = |(key, part): (usize, &String)| {
-            let figure = (breakdown.figure)(figure, part)?;
-            let doubts = distinct(point.doubts(figure).iter().map(|doubt| doubt.kind.mark));
-            let estimate = point.estimate(figure).filter(|estimate| estimate.value.is_finite())?;
+            let metric = (breakdown.metric)(metric, part)?;
+            let doubts = distinct(point.doubts(metric).iter().map(|doubt| doubt.kind.mark));
+            let estimate = point.estimate(metric).filter(|estimate| estimate.value.is_finite())?;
             let range = estimate.interval.filter(|[_, high]| high.is_finite());
             Some(Bar { key, value: estimate.value, range, part: None, doubts })
         };
@@ -67,12 +67,12 @@ fn chart(
 }
 
 fn table(breakdown: &Breakdown, group: &Group) -> Table {
-    let figures = || breakdown.columns.iter().map(|name| Figure::known(name));
+    let metrics = || breakdown.columns.iter().map(|name| Metric::known(name));
     let row = |point: &Point, part: String| TableRow {
-        cells: figures()
-            .map(|figure| {
-                let is_lower_bound = figure.label() == "downtime" && point.has_lasting_downtime_at(&part);
-                let cell = Cell::of((breakdown.figure)(figure, &part).and_then(|it| point.value(it)));
+        cells: metrics()
+            .map(|metric| {
+                let is_lower_bound = metric.label() == "downtime" && point.has_lasting_downtime_at(&part);
+                let cell = Cell::of((breakdown.metric)(metric, &part).and_then(|it| point.value(it)));
                 if is_lower_bound { Cell { text: "or more".into(), ..cell } } else { cell }
             })
             .collect(),
@@ -85,8 +85,8 @@ fn table(breakdown: &Breakdown, group: &Group) -> Table {
         title: format!("Latency by {}", breakdown.noun),
         note: String::new(),
         names: heads(group).into_iter().chain([breakdown.noun.into()]).collect(),
-        columns: figures()
-            .map(|figure| Column { title: figure.label().into(), unit: ReportUnit::of(figure) })
+        columns: metrics()
+            .map(|metric| Column { title: metric.label().into(), unit: ReportUnit::of(metric) })
             .collect(),
         rows: rows.collect(),
     }

@@ -31,7 +31,7 @@ pub(super) fn section(group: &Group, layout: &mut PageLayout) -> Option<Section>
     }
     let text = "The highest load that the cluster sustains, estimated from its throughput under overload. Whiskers \
                 show the interval of the estimate.";
-    Section { figures: layout.add("capacity", drawn), ..Section::new("capacity", "Max throughput", &[text]) }
+    Section { charts: layout.add("capacity", drawn), ..Section::new("capacity", "Max throughput", &[text]) }
         .unless_empty()
 }
 

@@ -14,11 +14,11 @@ use serde_json::json;
 use sha2::{Digest as _, Sha256};
 
 use super::{Report, choice, svg};
-use crate::compare::Metric;
 use crate::compare::cli::{metric, percent};
 use crate::compare::judgement::{AcrossSettings, Request};
 use crate::history::cli::TrackingArgs;
 use crate::lists::listed;
+use quorumbench_config::spec::metrics::Metric;
 
 /// The version of `report --json`.
 pub(crate) const REPORT_FILES_SCHEMA: &str = "quorumbench.report-files/1";

@@ -6,7 +6,7 @@ use super::Report;
 use super::document::{Badge, BadgeLevel, Cell, Column, ReportUnit, Section, Table, TableRow};
 use crate::answer::capitalized;
 use crate::compare::judgement::Judgement;
-use crate::compare::words::{axes, by_importance, commits, figures_of, needs, ratio, sentence, short_verdict, unseen};
+use crate::compare::words::{axes, by_importance, cells_of, commits, needs, ratio, sentence, short_verdict, unseen};
 use crate::compare::{Comparison, ComparisonRow, ComparisonVerdict};
 use crate::lists::listed;
 use crate::verdict::{Failure, Verdict};
@@ -58,7 +58,7 @@ fn verdict(Judgement { comparison, verdict, .. }: &Judgement) -> (&'static str, 
 /// Describes a row that is better or worse.
 fn change(row: &ComparisonRow) -> Option<String> {
     let verdict = row.verdict().filter(|it| matches!(it, ComparisonVerdict::Worse | ComparisonVerdict::Better))?;
-    let [base, new, ratio_text, interval, ..] = figures_of(row);
+    let [base, new, ratio_text, interval, ..] = cells_of(row);
     let place = listed(&row.point, |(axis, value)| format!("{axis}={value}"), ", ");
     let place = if place.is_empty() { place } else { format!(" at {place}") };
     let times = ratio(row).map(|_| format!(", {ratio_text} times ({interval})")).unwrap_or_default();
@@ -68,7 +68,7 @@ fn change(row: &ComparisonRow) -> Option<String> {
 fn table(comparison: &Comparison) -> Table {
     let axes = axes(comparison);
     let row = |row: &ComparisonRow| {
-        let [base, new, _, interval, p, runs] = figures_of(row);
+        let [base, new, _, interval, p, runs] = cells_of(row);
         let ratio = ratio(row);
         let shade = (row.verdict() == Some(ComparisonVerdict::Worse)).then_some(1.0);
         let ratio = Cell { text: ratio.map(|_| interval).unwrap_or_default(), shade, ..Cell::of(ratio) };

@@ -39,8 +39,8 @@ impl Report {
             let Charts { title, legend, drawn, .. } = charts;
             ChartGroup { id, title, legend, charts: drawn.into_iter().map(|(chart, _)| chart).collect() }
         };
-        let figures = all.into_iter().filter(|charts| !charts.drawn.is_empty()).zip(1..).map(group).collect();
-        self.document.sections.extend(Section { figures, ..section }.unless_empty());
+        let charts = all.into_iter().filter(|charts| !charts.drawn.is_empty()).zip(1..).map(group).collect();
+        self.document.sections.extend(Section { charts, ..section }.unless_empty());
     }
 
     /// Draws a limit into the chart with this id, whose vertical axis has its metric.

@@ -60,7 +60,8 @@ pub struct Section {
     /// Bar charts, shown before the others.
     pub bars: Vec<Bars>,
     /// Line charts.
-    pub figures: Vec<ChartGroup>,
+    #[serde(rename = "figures")]
+    pub charts: Vec<ChartGroup>,
     /// Tables, shown after the charts.
     pub tables: Vec<Table>,
 }
@@ -298,6 +299,6 @@ impl Section {
 
     /// Returns the section if it has any content.
     pub(super) fn unless_empty(self) -> Option<Self> {
-        (!self.bars.is_empty() || !self.figures.is_empty() || !self.tables.is_empty()).then_some(self)
+        (!self.bars.is_empty() || !self.charts.is_empty() || !self.tables.is_empty()).then_some(self)
     }
 }

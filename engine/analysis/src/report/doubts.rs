@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use quorumbench_config::sorting::InsertAll;
-use quorumbench_config::spec::figures::Figure;
+use quorumbench_config::spec::metrics::Metric;
 pub(super) use quorumbench_harness::diagnosis::warnings::OVERLOADED;
 use quorumbench_harness::results::{Coordinates, PointRecord, PointWarning, Shortfall};
 
@@ -34,17 +34,17 @@ impl<'a> Overloads<'a> {
         self.shortfalls.get(&point.at)?.map(|shortfall| PointWarning::new(OVERLOADED, cause(shortfall)))
     }
 
-    /// Returns all reasons to doubt a figure of a point.
-    pub(super) fn all_doubts(&self, point: &Point, figure: Figure) -> Vec<String> {
+    /// Returns all reasons to doubt a metric of a point.
+    pub(super) fn all_doubts(&self, point: &Point, metric: Metric) -> Vec<String> {
         let mut doubts = Vec::from_iter(self.doubt(point));
         // One repetition's warning does not make its point overloaded.
-        doubts.extend(point.warned(Some(figure)).into_iter().map(|doubt| {
+        doubts.extend(point.warned(Some(metric)).into_iter().map(|doubt| {
             if doubt.code() == OVERLOADED { PointWarning::new("fell_behind", doubt.text()) } else { doubt }
         }));
-        if let Some([count, needed]) = point.too_few(figure) {
+        if let Some([count, needed]) = point.too_few(metric) {
             doubts.push(PointWarning::new(
                 "too_few_samples",
-                format!("{} from {count} commands; it needs {needed}", figure.name),
+                format!("{} from {count} commands; it needs {needed}", metric.name),
             ));
         }
         doubts.iter().map(PointWarning::to_string).collect()

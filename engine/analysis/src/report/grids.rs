@@ -1,7 +1,7 @@
 //! Tables with shaded cells: protocols side by side, and sweeps over two axes.
 
 use quorumbench_config::sorting::SharedSort;
-use quorumbench_config::spec::figures::{COMMANDS, Figure};
+use quorumbench_config::spec::metrics::{COMMANDS, Metric};
 use quorumbench_harness::results::WORLD;
 
 use super::document::{Cell, Column, ReportUnit, Section, Table, TableRow};
@@ -18,12 +18,12 @@ pub(super) fn matrix(group: &Group) -> Option<Section> {
     let protocols = group.axis("protocol")?;
     let workloads = group.axes_but(&["protocol"]);
     let mut tables = Vec::new();
-    for (closed, figures) in [(false, &OPEN), (true, &CLOSED)] {
+    for (closed, metrics) in [(false, &OPEN), (true, &CLOSED)] {
         let mut rows = group.apart(&workloads);
         rows.iter_mut().for_each(|row| row.points.retain(|point| point.is_closed() == closed));
         rows.retain(|row| row.points.len() > 1);
         if !rows.is_empty() {
-            tables.extend(figures.iter().map(|figure| ratios(Figure::known(figure), closed, protocols, &rows)));
+            tables.extend(metrics.iter().map(|metric| ratios(Metric::known(metric), closed, protocols, &rows)));
         }
     }
     let text = "Each row is one workload. Protocols are shown relative to echo, a single server without replication, \
@@ -31,14 +31,14 @@ pub(super) fn matrix(group: &Group) -> Option<Section> {
     Section { tables, ..Section::new("matrix", "Protocols by workload", &[text]) }.unless_empty()
 }
 
-fn ratios(figure: Figure, closed: bool, protocols: &Varied, rows: &[Facet<'_>]) -> Table {
+fn ratios(metric: Metric, closed: bool, protocols: &Varied, rows: &[Facet<'_>]) -> Table {
     let of_row = |Facet { title: name, points }: &Facet<'_>| {
         let value = |protocol: &str| {
             let point = points.iter().find(|point| point.axis("protocol") == protocol)?;
-            point.value(figure).filter(|&value| value > 0.0)
+            point.value(metric).filter(|&value| value > 0.0)
         };
         let values: Vec<Option<f64>> = protocols.values.iter().map(|protocol| value(protocol)).collect();
-        let best = |a: f64, b: f64| if figure.more_is_better { a.max(b) } else { a.min(b) };
+        let best = |a: f64, b: f64| if metric.more_is_better { a.max(b) } else { a.min(b) };
         let disturbed = value("echo").is_some()
             && points.iter().flat_map(|point| &point.results).any(|result| {
                 result.is_warned("slow_floor")
@@ -55,10 +55,10 @@ fn ratios(figure: Figure, closed: bool, protocols: &Varied, rows: &[Facet<'_>]) 
         TableRow { names: vec![name], cells, doubts: disturbed.into_iter().chain(doubts).collect() }
     };
     let mut rows: Vec<TableRow> = rows.iter().map(of_row).collect();
-    shade(rows.iter_mut().flat_map(|row| &mut row.cells), figure.more_is_better);
+    shade(rows.iter_mut().flat_map(|row| &mut row.cells), metric.more_is_better);
     let over = if protocols.values.iter().any(|protocol| protocol == "echo") { "echo's" } else { "the best" };
     Table {
-        title: format!("{} over {over}, {} loop", figure.title(), if closed { "closed" } else { "open" }),
+        title: format!("{} over {over}, {} loop", metric.title(), if closed { "closed" } else { "open" }),
         note: "Medians over the repetitions, or trimmed geometric means of ten or more. Rows in italics contain a \
                doubtful point."
             .into(),
@@ -84,7 +84,7 @@ pub(super) fn heatmaps(groups: &[Group]) -> Option<Section> {
     Section { tables, ..Section::new("heatmap", "Sweeps over two axes", &[text]) }.unless_empty()
 }
 
-fn of_group(group: &Group, figures: &[&str], is: &dyn Fn(&Point) -> bool) -> Vec<Table> {
+fn of_group(group: &Group, metrics: &[&str], is: &dyn Fn(&Point) -> bool) -> Vec<Table> {
     let mut quantities: Vec<&Varied> = group.axes_but(&[WORLD]).into_iter().filter(|axis| axis.is_quantity()).collect();
     // Takes the two axes with the most values; of equals, the first.
     quantities.shared_sort_by_key(|axis| std::cmp::Reverse(axis.values.len()));
@@ -94,16 +94,16 @@ fn of_group(group: &Group, figures: &[&str], is: &dyn Fn(&Point) -> bool) -> Vec
         let points: Vec<&Point> = points.into_iter().filter(|point| is(point)).collect();
         if down.varies(&points) && across.varies(&points) {
             let has_one_unit =
-                |figure: &Figure| figure.unit_axis.is_none_or(|axis| axis != down.name && axis != across.name);
-            let figures = figures.iter().map(|name| Figure::known(name)).filter(has_one_unit);
-            let figures = figures.filter(|&figure| points.iter().any(|point| point.value(figure) > Some(0.0)));
-            tables.extend(figures.map(|figure| heatmap(figure, &name, &points, down, across)));
+                |metric: &Metric| metric.unit_axis.is_none_or(|axis| axis != down.name && axis != across.name);
+            let metrics = metrics.iter().map(|name| Metric::known(name)).filter(has_one_unit);
+            let metrics = metrics.filter(|&metric| points.iter().any(|point| point.value(metric) > Some(0.0)));
+            tables.extend(metrics.map(|metric| heatmap(metric, &name, &points, down, across)));
         }
     }
     tables
 }
 
-fn heatmap(figure: Figure, name: &str, points: &[&Point], down: &Varied, across: &Varied) -> Table {
+fn heatmap(metric: Metric, name: &str, points: &[&Point], down: &Varied, across: &Varied) -> Table {
     let at = |row: &str, column: &str| {
         points.iter().find(|point| point.axis(&down.name) == row && point.axis(&across.name) == column)
     };
@@ -111,19 +111,19 @@ fn heatmap(figure: Figure, name: &str, points: &[&Point], down: &Varied, across:
         let cell = |column: &String| {
             let point = at(value, column);
             let grey = point.is_some_and(|point| !point.warned(None).is_empty());
-            Cell { grey, ..Cell::of(point.and_then(|point| point.value(figure))) }
+            Cell { grey, ..Cell::of(point.and_then(|point| point.value(metric))) }
         };
         let cells: Vec<Cell> = across.values.iter().map(cell).collect();
         TableRow { names: vec![value.clone()], cells, doubts: Vec::new() }
     };
     let mut rows: Vec<TableRow> = down.values.iter().map(of_row).collect();
     rows.retain(|row| row.cells.iter().any(|cell| cell.value.is_some()));
-    shade(rows.iter_mut().flat_map(|row| &mut row.cells), figure.more_is_better);
+    shade(rows.iter_mut().flat_map(|row| &mut row.cells), metric.more_is_better);
     Table {
-        title: format!("{}, {} by {}", figure.title(), down.name, across.name),
+        title: format!("{}, {} by {}", metric.title(), down.name, across.name),
         note: name.to_owned(),
         names: vec![format!("{} \\ {}", down.name, across.name)],
-        columns: across.values.iter().map(|value| column(value, ReportUnit::of(figure))).collect(),
+        columns: across.values.iter().map(|value| column(value, ReportUnit::of(metric))).collect(),
         rows,
     }
 }

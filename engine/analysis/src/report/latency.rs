@@ -2,7 +2,7 @@
 
 use quorumbench_config::sorting::SharedSort;
 use quorumbench_config::spec::MIN_ROUNDS;
-use quorumbench_config::spec::figures::Figure;
+use quorumbench_config::spec::metrics::Metric;
 
 use super::document::{Axis, ChartSeries, Dot, LegendEntry, ReportUnit, Section, range};
 use super::doubts::Overloads;
@@ -15,9 +15,9 @@ use crate::curves::curve_of;
 use crate::lists::{grouped, median};
 use crate::points::{Group, LED_BY, LOAD, Point};
 
-/// Figures on the vertical axes.
+/// Metrics on the vertical axes.
 pub(super) const RESPONSE: [&str; 2] = ["p50", "p99"];
-/// Further figures where some replicas merge.
+/// Further metrics where some replicas merge.
 const MERGING: [&str; 2] = ["staleness-p99", "wire-bytes"];
 
 /// Returns the section, if any point answered commands under several loads.
@@ -30,24 +30,24 @@ pub(super) fn section(group: &Group, slo: &SloLines, layout: &mut PageLayout) ->
     let mut arrangements = group.arrange(&along, Direction::Columns);
     // A single load makes no line; tables compare protocols and settings there.
     arrangements.retain(|arrangement| arrangement.lines().any(|line| has_loads(&line.points)));
-    let figures = layout.add("latency", arrangements.into_iter().map(|each| (plots(&each, &overloads, slo), each)));
+    let charts = layout.add("latency", arrangements.into_iter().map(|each| (plots(&each, &overloads, slo), each)));
     let text = "Each line follows the offered load; where it bends back, more load lowered the throughput. Markers \
                 are medians over the repetitions, or trimmed geometric means of ten or more. Whiskers are their range \
                 or interval.";
-    Section { figures, ..Section::new("latency", "Latency and throughput", &[text]) }.unless_empty()
+    Section { charts, ..Section::new("latency", "Latency and throughput", &[text]) }.unless_empty()
 }
 
 fn plots(arrangement: &Arrangement<'_>, overloads: &Overloads<'_>, slo: &SloLines) -> Vec<Plot> {
-    let has_staleness = arrangement.points().any(|point| point.value(Figure::known(MERGING[0])).is_some());
+    let has_staleness = arrangement.points().any(|point| point.value(Metric::known(MERGING[0])).is_some());
     let names = RESPONSE.iter().chain(MERGING.iter().filter(|_| has_staleness));
-    let mut figures: Vec<Figure> = names.map(|name| Figure::known(name)).collect();
-    figures.extend(slo.percentiles().filter(|figure| !RESPONSE.contains(&figure.name)));
-    figures.into_iter().map(|figure| plot(arrangement, figure, overloads, slo)).collect()
+    let mut metrics: Vec<Metric> = names.map(|name| Metric::known(name)).collect();
+    metrics.extend(slo.percentiles().filter(|metric| !RESPONSE.contains(&metric.name)));
+    metrics.into_iter().map(|metric| plot(arrangement, metric, overloads, slo)).collect()
 }
 
 fn plot(
     Arrangement { legend, panels, .. }: &Arrangement<'_>,
-    measure: Figure,
+    measure: Metric,
     overloads: &Overloads<'_>,
     slo: &SloLines,
 ) -> Plot {
@@ -63,14 +63,14 @@ fn plot(
 }
 
 /// Returns lines through the points, sorted by load.
-fn content(panel: &Panel<'_>, legend: &[LegendEntry], measure: Figure, overloads: &Overloads<'_>) -> Content {
+fn content(panel: &Panel<'_>, legend: &[LegendEntry], measure: Metric, overloads: &Overloads<'_>) -> Content {
     let mut content = Content::default();
     for line in &panel.lines {
         let mut points = line.points.clone();
         points.shared_sort_by(|a, b| load(a).total_cmp(&load(b)));
         let dots = points.iter().filter_map(|point| dot(point, measure, overloads)).collect();
         content.series.push(ChartSeries { key: line.key, dense: false, dots });
-        for point in points.iter().filter(|point| point.each(Figure::known(RESPONSE[0])).is_empty()) {
+        for point in points.iter().filter(|point| point.each(Metric::known(RESPONSE[0])).is_empty()) {
             content.mark_missing(0.0, line.key, &format!("{}, {}", legend[line.key].name, load_text(point)));
         }
     }
@@ -89,13 +89,13 @@ fn has_loads(line: &[&Point]) -> bool {
     line.iter().any(|point| load(point).to_bits() != load(line[0]).to_bits())
 }
 
-fn dot(point: &Point, measure: Figure, overloads: &Overloads<'_>) -> Option<Dot> {
-    let throughput = Figure::known("throughput");
+fn dot(point: &Point, measure: Metric, overloads: &Overloads<'_>) -> Option<Dot> {
+    let throughput = Metric::known("throughput");
     let runs: Vec<[f64; 2]> =
         point.lines.iter().filter_map(|line| Some([throughput.of(line)?, measure.of(line)?])).collect();
-    let marker = |axis: usize, figure: Figure| {
+    let marker = |axis: usize, metric: Metric| {
         let values: Vec<f64> = runs.iter().map(|run| run[axis]).collect();
-        let estimate = point.estimate(figure).filter(|estimate| estimate.ends().iter().all(|end| end.is_finite()));
+        let estimate = point.estimate(metric).filter(|estimate| estimate.ends().iter().all(|end| end.is_finite()));
         match estimate {
             Some(estimate) if values.len() >= MIN_ROUNDS => Some((estimate.value, estimate.interval)),
             _ => Some((median(&values)?, range(&values))),

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use quorumbench_config::sorting::{InsertAll, SharedSort};
-use quorumbench_config::spec::figures::Figure;
+use quorumbench_config::spec::metrics::Metric;
 use quorumbench_harness::results::WORLD;
 use serde::Serialize;
 
@@ -100,9 +100,9 @@ impl<'a> Arrangement<'a> {
 }
 
 impl Point {
-    /// Returns a figure of each repetition that has it.
-    pub(super) fn each(&self, figure: Figure) -> Vec<f64> {
-        self.lines.iter().filter_map(|line| figure.of(line)).collect()
+    /// Returns a metric of each repetition that has it.
+    pub(super) fn each(&self, metric: Metric) -> Vec<f64> {
+        self.lines.iter().filter_map(|line| metric.of(line)).collect()
     }
 }
 

@@ -91,8 +91,8 @@ impl Report {
         let question = question(runs);
         let parts = parts(&groups, &question, runs.first().and_then(Limits::of_run).as_ref());
         let precedence = Precedence {
-            asked: runs.iter().flat_map(|run| Question::in_resolved(&run.manifest["spec"]).figures).collect(),
-            answered: parts.iter().flatten().map(|cells| cells.figure).collect(),
+            asked: runs.iter().flat_map(|run| Question::in_resolved(&run.manifest["spec"]).metrics).collect(),
+            answered: parts.iter().flatten().map(|cells| cells.metric).collect(),
         };
         let mut tables = tables::sections(&groups, &precedence).into_iter();
         let results = tables.next();
@@ -110,7 +110,7 @@ impl Report {
         let growths: Vec<Section> = sweeps.iter().filter_map(|sweep| sweep.growth(&mut layout)).collect();
         let trade_off = sweeps.iter().find_map(|sweep| sweep.trade_off(&mut layout));
         let (second, later) = growths.split_at(if trade_off.is_some() { growths.len() } else { 0 });
-        let answering = later.iter().filter(|growth| precedence.answered.iter().any(|figure| figure.name == growth.id));
+        let answering = later.iter().filter(|growth| precedence.answered.iter().any(|metric| metric.name == growth.id));
         // A sweep shows one rate at a time, and so says less than the highest rates.
         let first = latency.iter().chain(&trade_off).chain(second);
         let leading = first.chain(capacity.as_ref().or(sweep.as_ref())).chain(answering);
@@ -133,7 +133,7 @@ impl Report {
         let document = answer::document(runs, &groups, sections.into_iter().flatten().collect(), &mut layout)?;
         let mut unsaved = BTreeSet::new();
         if commands.points.iter().any(|point| point.is_searched) {
-            let repeats = document.sections.iter().flat_map(|section| layout.at_other_rates(&section.figures));
+            let repeats = document.sections.iter().flat_map(|section| layout.at_other_rates(&section.charts));
             unsaved.extend(repeats.map(|group| group.id.clone()));
         }
         Ok(Self { document, layout, notes, unsaved, is_partial: Some(is_partial(runs)) })
@@ -169,9 +169,9 @@ impl Report {
             let draw = if section.id == stages::STAGES { svg::stacks } else { svg::bars };
             section.bars.iter().map(move |bars| (bars.id.clone(), draw(bars, &self.layout)))
         });
-        let figures = self.document.sections.iter().flat_map(|section| &section.figures);
-        let figures = figures.filter(|figure| !self.unsaved.contains(&figure.id));
-        bars.chain(figures.flat_map(|figure| svg::plots(figure, &self.layout))).collect()
+        let charts = self.document.sections.iter().flat_map(|section| &section.charts);
+        let charts = charts.filter(|group| !self.unsaved.contains(&group.id));
+        bars.chain(charts.flat_map(|group| svg::plots(group, &self.layout))).collect()
     }
 
     /// Writes the page atomically to the file at `path`; pipes and devices are written into instead.

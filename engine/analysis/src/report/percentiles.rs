@@ -16,10 +16,10 @@ use crate::points::Group;
 /// Returns the section, if any point answered commands.
 pub(super) fn section(group: &Group, layout: &mut PageLayout) -> Option<Section> {
     let arrangements = group.arrange(&[], Direction::Columns).into_iter();
-    let figures = layout.add("percentiles", arrangements.map(|each| (Vec::from_iter(plot(&each)), each)));
+    let charts = layout.add("percentiles", arrangements.map(|each| (Vec::from_iter(plot(&each)), each)));
     let text = "From the full histograms; each repetition's percentile is one observation, the line is their median, and the \
          band their minimum and maximum.";
-    Section { figures, ..Section::new("percentiles", "Percentiles", &[text]) }.unless_empty()
+    Section { charts, ..Section::new("percentiles", "Percentiles", &[text]) }.unless_empty()
 }
 
 fn plot(arrangement: &Arrangement<'_>) -> Option<Plot> {

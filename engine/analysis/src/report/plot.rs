@@ -1,6 +1,6 @@
-//! A plot: one figure in each panel of an arrangement, on shared scales.
+//! A plot: one metric in each panel of an arrangement, on shared scales.
 
-use quorumbench_config::spec::figures::Figure;
+use quorumbench_config::spec::metrics::Metric;
 
 use super::document::{Axis, Chart, ChartSeries, Dot, LegendEntry, Mark};
 use super::material::ChartCoordinate;
@@ -11,7 +11,7 @@ pub(super) struct Plot {
     pub(super) title: String,
     /// A chart for each panel.
     pub(super) charts: Vec<Chart>,
-    /// The limit on the figure of the vertical axis.
+    /// The limit on the metric of the vertical axis.
     pub(super) slo: Option<SloLine>,
 }
 
@@ -55,10 +55,10 @@ impl FromIterator<ChartSeries> for Content {
     }
 }
 
-/// Returns the title of a plot of a figure `over` an axis.
-pub(super) fn heading_of(figure: Figure, over: &str) -> String {
-    let comma = if figure.definition.split(' ').count() > 3 { "," } else { "" };
-    let mut heading = format!("{}{comma} by {over}", figure.definition);
+/// Returns the title of a plot of a metric `over` an axis.
+pub(super) fn heading_of(metric: Metric, over: &str) -> String {
+    let comma = if metric.definition.split(' ').count() > 3 { "," } else { "" };
+    let mut heading = format!("{}{comma} by {over}", metric.definition);
     // A percentile keeps its small letter.
     if !heading[1..].starts_with(|letter: char| letter.is_ascii_digit()) {
         heading[..1].make_ascii_uppercase();
@@ -66,9 +66,9 @@ pub(super) fn heading_of(figure: Figure, over: &str) -> String {
     heading
 }
 
-/// Returns the label of an axis with a figure.
-pub(super) fn label_of(figure: Figure) -> String {
-    if figure.percentile().is_some() { format!("latency, {}", figure.name) } else { figure.title() }
+/// Returns the label of an axis with a metric.
+pub(super) fn label_of(metric: Metric) -> String {
+    if metric.percentile().is_some() { format!("latency, {}", metric.name) } else { metric.title() }
 }
 
 /// Returns the dots of all panels.

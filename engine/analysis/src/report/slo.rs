@@ -1,6 +1,6 @@
 //! The limits of an SLO, as lines in the charts of their metrics.
 
-use quorumbench_config::spec::figures::Figure;
+use quorumbench_config::spec::metrics::Metric;
 use quorumbench_harness::results::StoredRun;
 use serde::Serialize;
 
@@ -32,17 +32,17 @@ impl SloLines {
     }
 
     /// Returns the percentiles of latency that have a limit.
-    pub(super) fn percentiles(&self) -> impl Iterator<Item = Figure> {
-        self.0.iter().map(|limit| limit.figure).filter(|figure| figure.percentile().is_some())
+    pub(super) fn percentiles(&self) -> impl Iterator<Item = Metric> {
+        self.0.iter().map(|limit| limit.metric).filter(|metric| metric.percentile().is_some())
     }
 
-    pub(super) fn limits(&self, figure: Figure) -> bool {
-        self.0.iter().any(|limit| limit.figure == figure)
+    pub(super) fn limits(&self, metric: Metric) -> bool {
+        self.0.iter().any(|limit| limit.metric == metric)
     }
 
-    /// Returns the line of a figure, and adds it to the `extent` of the axis unless it would flatten the values.
-    pub(super) fn line(&self, figure: Figure, extent: &mut Vec<f64>) -> Option<SloLine> {
-        let limit = self.0.iter().find(|limit| limit.figure == figure)?;
+    /// Returns the line of a metric, and adds it to the `extent` of the axis unless it would flatten the values.
+    pub(super) fn line(&self, metric: Metric, extent: &mut Vec<f64>) -> Option<SloLine> {
+        let limit = self.0.iter().find(|limit| limit.metric == metric)?;
         let [least, most] = bounds(extent.iter().copied());
         if (least / MAX_STRETCH..=most * MAX_STRETCH).contains(&limit.value) {
             extent.push(limit.value);

@@ -1,10 +1,10 @@
-//! Charts of figures over a numeric axis, beside their theory.
+//! Charts of metrics over a numeric axis, beside their theory.
 
 use std::collections::BTreeMap;
 
 use quorumbench_config::sorting::SharedSort;
 use quorumbench_config::spec::Question;
-use quorumbench_config::spec::figures::{Figure, Scale};
+use quorumbench_config::spec::metrics::{Metric, Scale};
 use quorumbench_harness::results::Coordinates;
 
 use super::document::{Axis, ChartSeries, Dot, LegendEntry, ReportUnit, Section};
@@ -25,19 +25,19 @@ pub(super) const TRADE_OFF: &str = "tradeoff";
 /// Most lines whose theories each have an entry in the legend.
 const MAX_THEORIES: usize = 3;
 
-/// The points of one family, with the figures of their answer.
+/// The points of one family, with the metrics of their answer.
 pub(super) struct Sweep<'a> {
     group: &'a Group,
     /// Numeric axes: those of the question first.
     quantities: Vec<Quantity<'a>>,
-    figures: Vec<Figure>,
+    metrics: Vec<Metric>,
     overloads: Overloads<'a>,
     slo: &'a SloLines,
-    /// Doubts of each cell of the answer, under all conditions, by its figure and point.
+    /// Doubts of each cell of the answer, under all conditions, by its metric and point.
     cells: BTreeMap<(&'static str, &'a Coordinates), Vec<String>>,
 }
 
-/// Returns the section with the answer's figures over each numeric axis, except those that another section draws.
+/// Returns the section with the answer's metrics over each numeric axis, except those that another section draws.
 pub(super) fn section(sweeps: &[Sweep<'_>], layout: &mut PageLayout) -> Option<Section> {
     let mut drawn = Vec::new();
     for sweep in sweeps {
@@ -49,7 +49,7 @@ pub(super) fn section(sweeps: &[Sweep<'_>], layout: &mut PageLayout) -> Option<S
     }
     let text = "Markers are medians over the repetitions, or trimmed geometric means of ten or more. Whiskers are the \
                 range of up to five repetitions, or else a 95 % interval.";
-    Section { figures: layout.add("sweep", drawn), ..Section::new("sweep", "Sweep", &[text]) }.unless_empty()
+    Section { charts: layout.add("sweep", drawn), ..Section::new("sweep", "Sweep", &[text]) }.unless_empty()
 }
 
 impl<'a> Sweep<'a> {
@@ -68,7 +68,7 @@ impl<'a> Sweep<'a> {
         let mut sweep = Self {
             group,
             quantities,
-            figures: Vec::new(),
+            metrics: Vec::new(),
             overloads: Overloads::of(group),
             slo,
             cells: BTreeMap::new(),
@@ -78,11 +78,11 @@ impl<'a> Sweep<'a> {
     }
 
     fn record(&mut self, cells: &Cells<'a>) {
-        if !self.figures.contains(&cells.figure) {
-            self.figures.push(cells.figure);
+        if !self.metrics.contains(&cells.metric) {
+            self.metrics.push(cells.metric);
         }
         for cell in cells.shown().flat_map(|row| &row.cells) {
-            self.cells.insert((cells.figure.name, &cell.point.at), cell.marks());
+            self.cells.insert((cells.metric.name, &cell.point.at), cell.marks());
         }
     }
 
@@ -94,23 +94,23 @@ impl<'a> Sweep<'a> {
         if along.is_empty() {
             along.extend(self.quantities.iter().find(|quantity| quantity.name != NODES));
         }
-        let asked = self.figures.iter().copied().find(|figure| figure.scale == Scale::Time);
-        let figures = [Figure::known(trade_off.cost), asked.unwrap_or_else(|| Figure::known(trade_off.time))];
+        let asked = self.metrics.iter().copied().find(|metric| metric.scale == Scale::Time);
+        let metrics = [Metric::known(trade_off.cost), asked.unwrap_or_else(|| Metric::known(trade_off.time))];
         let mut drawn = Vec::new();
         for quantity in along {
             for arrangement in quantity.arrange(self.group, &[]) {
-                drawn.push((Vec::from_iter(self.time_over_cost(figures, quantity, &arrangement)), arrangement));
+                drawn.push((Vec::from_iter(self.time_over_cost(metrics, quantity, &arrangement)), arrangement));
             }
         }
         let text =
             "Each marker is one setting. Those to the lower left spread an update sooner, and with less bandwidth.";
-        Section { figures: layout.add(TRADE_OFF, drawn), ..Section::new(TRADE_OFF, trade_off.title, &[text]) }
+        Section { charts: layout.add(TRADE_OFF, drawn), ..Section::new(TRADE_OFF, trade_off.title, &[text]) }
             .unless_empty()
     }
 
     fn time_over_cost(
         &self,
-        [cost, time]: [Figure; 2],
+        [cost, time]: [Metric; 2],
         along: &Quantity<'_>,
         arrangement: &Arrangement<'_>,
     ) -> Option<Plot> {
@@ -133,32 +133,32 @@ impl<'a> Sweep<'a> {
         self.plot(title, time.name, time, &over, contents)
     }
 
-    /// Returns the family's own section of a figure by the number of nodes.
+    /// Returns the family's own section of a metric by the number of nodes.
     pub(super) fn growth(&self, layout: &mut PageLayout) -> Option<Section> {
         let growth = self.group.family.growth.as_ref()?;
         let nodes = self.quantities.iter().find(|quantity| quantity.name == NODES)?;
-        let figure = Figure::known(growth.figure);
+        let metric = Metric::known(growth.metric);
         let drawn = nodes.arrange(self.group, &[]).into_iter().map(|mut arrangement| {
-            let contents = self.contents(figure, nodes, &mut arrangement);
-            (Vec::from_iter(self.plot(growth.title.into(), growth.label, figure, nodes, contents)), arrangement)
+            let contents = self.contents(metric, nodes, &mut arrangement);
+            (Vec::from_iter(self.plot(growth.title.into(), growth.label, metric, nodes, contents)), arrangement)
         });
         let text = format!(
             "{}: the mean over the trials with its interval, and the median over several repetitions.",
             growth.text
         );
-        let figures = layout.add(growth.figure, drawn);
-        Section { figures, ..Section::new(growth.figure, growth.title, &[&text]) }.unless_empty()
+        let charts = layout.add(growth.metric, drawn);
+        Section { charts, ..Section::new(growth.metric, growth.title, &[&text]) }.unless_empty()
     }
 
     fn plots(&self, quantity: &Quantity<'_>, arrangement: &mut Arrangement<'_>) -> Vec<Plot> {
         let mut plots = Vec::new();
-        for &figure in self.figures.iter().filter(|&&figure| !self.has_own_section(figure, quantity)) {
-            if arrangement.points().any(|point| self.cells.contains_key(&(figure.name, &point.at))) {
-                let contents = self.contents(figure, quantity, arrangement);
+        for &metric in self.metrics.iter().filter(|&&metric| !self.has_own_section(metric, quantity)) {
+            if arrangement.points().any(|point| self.cells.contains_key(&(metric.name, &point.at))) {
+                let contents = self.contents(metric, quantity, arrangement);
                 plots.extend(self.plot(
-                    heading_of(figure, &quantity.axis.label),
-                    &label_of(figure),
-                    figure,
+                    heading_of(metric, &quantity.axis.label),
+                    &label_of(metric),
+                    metric,
                     quantity,
                     contents,
                 ));
@@ -167,25 +167,25 @@ impl<'a> Sweep<'a> {
         plots
     }
 
-    fn has_own_section(&self, figure: Figure, quantity: &Quantity<'_>) -> bool {
-        let is_growth = self.group.family.growth.as_ref().is_some_and(|growth| growth.figure == figure.name);
-        is_growth && quantity.name == NODES || latency::RESPONSE.contains(&figure.name) && LOAD.contains(&quantity.name)
+    fn has_own_section(&self, metric: Metric, quantity: &Quantity<'_>) -> bool {
+        let is_growth = self.group.family.growth.as_ref().is_some_and(|growth| growth.metric == metric.name);
+        is_growth && quantity.name == NODES || latency::RESPONSE.contains(&metric.name) && LOAD.contains(&quantity.name)
     }
 
-    fn contents(&self, figure: Figure, quantity: &Quantity<'_>, arrangement: &mut Arrangement<'_>) -> Vec<Content> {
+    fn contents(&self, metric: Metric, quantity: &Quantity<'_>, arrangement: &mut Arrangement<'_>) -> Vec<Content> {
         let Arrangement { legend, panels, .. } = arrangement;
         let mut contents = Vec::new();
         for panel in panels {
             let mut content = Content::default();
             for line in &panel.lines {
-                quantity.draw(&mut content, line, |point, x| self.dot(figure, point, x));
-                let has_no_result = |point: &&&Point| point.estimate(figure).is_some_and(|it| it.value.is_infinite());
+                quantity.draw(&mut content, line, |point, x| self.dot(metric, point, x));
+                let has_no_result = |point: &&&Point| point.estimate(metric).is_some_and(|it| it.value.is_infinite());
                 for x in line.points.iter().filter(has_no_result).filter_map(|point| quantity.at(point)) {
                     content.mark_missing(x, line.key, &legend[line.key].name);
                 }
             }
             for line in &panel.lines {
-                if line.points.iter().any(|point| point.theory(figure).is_some()) {
+                if line.points.iter().any(|point| point.theory(metric).is_some()) {
                     let entry = if panel.lines.len() > MAX_THEORIES {
                         LegendEntry::theories()
                     } else {
@@ -193,7 +193,7 @@ impl<'a> Sweep<'a> {
                     };
                     let line = Line { key: key_of(legend, entry), points: line.points.clone(), ..*line };
                     quantity.draw(&mut content, &line, |point, x| {
-                        Some(Dot { x, y: point.theory(figure)?, ..Dot::default() })
+                        Some(Dot { x, y: point.theory(metric)?, ..Dot::default() })
                     });
                 }
             }
@@ -202,16 +202,16 @@ impl<'a> Sweep<'a> {
         contents
     }
 
-    fn dot(&self, figure: Figure, point: &Point, x: f64) -> Option<Dot> {
-        let estimate = point.estimate(figure).filter(|estimate| estimate.value.is_finite())?;
-        let of_cell = self.cells.get(&(figure.name, &point.at)).into_iter().flatten();
-        let mut doubts = self.overloads.all_doubts(point, figure);
+    fn dot(&self, metric: Metric, point: &Point, x: f64) -> Option<Dot> {
+        let estimate = point.estimate(metric).filter(|estimate| estimate.value.is_finite())?;
+        let of_cell = self.cells.get(&(metric.name, &point.at)).into_iter().flatten();
+        let mut doubts = self.overloads.all_doubts(point, metric);
         doubts.extend(of_cell.filter(|&doubt| doubt != OVERLOADED).cloned());
         let y_range = estimate.interval.filter(|[_, high]| high.is_finite());
         if y_range.is_none() && estimate.interval.is_some() {
             doubts.push("a repetition has no result".into());
         }
-        let runs = point.each(figure).into_iter().map(|y| [x, y]).collect();
+        let runs = point.each(metric).into_iter().map(|y| [x, y]).collect();
         Some(Dot { x, y: estimate.value, y_range, doubts, runs, ..Dot::default() })
     }
 
@@ -219,14 +219,14 @@ impl<'a> Sweep<'a> {
         &self,
         title: String,
         label: &str,
-        figure: Figure,
+        metric: Metric,
         quantity: &Quantity<'_>,
         contents: Vec<Content>,
     ) -> Option<Plot> {
         dots(&contents).next()?;
-        let unit = ReportUnit::of(figure);
+        let unit = ReportUnit::of(metric);
         let mut heights = extent::of_heights(unit, dots(&contents));
-        let slo = self.slo.line(figure, &mut heights);
+        let slo = self.slo.line(metric, &mut heights);
         Some(Plot { slo, ..Plot::new(title, &quantity.axis, &Axis::fitting(label, unit, &heights), contents) })
     }
 }

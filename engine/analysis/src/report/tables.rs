@@ -1,7 +1,7 @@
-//! Tables of figures, with a row for each point or fault.
+//! Tables of metrics, with a row for each point or fault.
 
 use quorumbench_config::sorting::SharedSort;
-use quorumbench_config::spec::figures::{self, Figure, IN_REPORTS};
+use quorumbench_config::spec::metrics::{self, IN_REPORTS, Metric};
 use quorumbench_config::text::joined;
 use quorumbench_harness::family;
 use quorumbench_harness::results::PointWarning;
@@ -14,24 +14,24 @@ use crate::rows::{self, columns, rows};
 /// Section that the tables of faults name. The charts over time have this id, so the tables get one of their own.
 const OF_FAULTS: &str = "timeline";
 
-/// Figures that the tables of a report give precedence to.
+/// Metrics that the tables of a report give precedence to.
 pub(super) struct Precedence {
-    /// Figures that the configs name. They are the first columns.
-    pub(super) asked: Vec<Figure>,
-    /// Figures of the answer. They have intervals, and decide the order of tables.
-    pub(super) answered: Vec<Figure>,
+    /// Metrics that the configs name. They are the first columns.
+    pub(super) asked: Vec<Metric>,
+    /// Metrics of the answer. They have intervals, and decide the order of tables.
+    pub(super) answered: Vec<Metric>,
 }
 
 impl Precedence {
-    /// Returns the index of the answer's first figure that a table has; tables without any come last.
-    fn rank(&self, table: &figures::Table) -> usize {
-        self.answered.iter().position(|figure| table.figures.contains(&figure.listed())).unwrap_or(usize::MAX)
+    /// Returns the index of the answer's first metric that a table has; tables without any come last.
+    fn rank(&self, table: &metrics::Table) -> usize {
+        self.answered.iter().position(|metric| table.metrics.contains(&metric.listed())).unwrap_or(usize::MAX)
     }
 }
 
-/// Returns the sections of all tables. The first table of the first section has the answer's first figure.
+/// Returns the sections of all tables. The first table of the first section has the answer's first metric.
 pub(super) fn sections(groups: &[Group], precedence: &Precedence) -> Vec<Section> {
-    let mut tables: Vec<(&Group, &figures::Table)> =
+    let mut tables: Vec<(&Group, &metrics::Table)> =
         groups.iter().flat_map(|group| group.family.tables.iter().map(move |table| (group, table))).collect();
     tables.shared_sort_by_key(|(_, table)| precedence.rank(table));
     let filled = tables
@@ -52,7 +52,7 @@ pub(super) fn sections(groups: &[Group], precedence: &Precedence) -> Vec<Section
 }
 
 /// Returns the id and the title of a table's section.
-fn heading(group: &Group, table: &figures::Table) -> (&'static str, &'static str) {
+fn heading(group: &Group, table: &metrics::Table) -> (&'static str, &'static str) {
     if table.section == OF_FAULTS {
         return ("faults", "Faults");
     }
@@ -60,38 +60,38 @@ fn heading(group: &Group, table: &figures::Table) -> (&'static str, &'static str
     (table.section, family.map_or(group.family.title, |family| family.title))
 }
 
-fn filled(group: &Group, precedence: &Precedence, table: &figures::Table) -> Option<Table> {
+fn filled(group: &Group, precedence: &Precedence, table: &metrics::Table) -> Option<Table> {
     let Precedence { asked, answered } = precedence;
     let rows = rows(table, &group.points.iter().collect::<Vec<_>>());
     let has_faults = !rows.first()?.fault.is_empty();
-    // A figure that some point has a theory of comes twice: as measured, and in theory.
-    let has_theory = |figure: Figure| rows.iter().any(|row| row.point.theory(figure).is_some());
-    let mut figures = columns(table, &rows, asked, IN_REPORTS);
-    figures.retain(|figure| {
-        asked.contains(figure)
-            || !rows.iter().all(|row| figure.repeats_any(&Figure::all().collect::<Vec<_>>(), &row.point.lines[0]))
+    // A metric that some point has a theory of comes twice: as measured, and in theory.
+    let has_theory = |metric: Metric| rows.iter().any(|row| row.point.theory(metric).is_some());
+    let mut metrics = columns(table, &rows, asked, IN_REPORTS);
+    metrics.retain(|metric| {
+        asked.contains(metric)
+            || !rows.iter().all(|row| metric.repeats_any(&Metric::all().collect::<Vec<_>>(), &row.point.lines[0]))
     });
-    figures.first()?;
-    figures.shared_sort_by_key(|figure| asked.iter().position(|each| each == figure).unwrap_or(usize::MAX));
-    let figures: Vec<(Figure, bool)> = figures
+    metrics.first()?;
+    metrics.shared_sort_by_key(|metric| asked.iter().position(|each| each == metric).unwrap_or(usize::MAX));
+    let metrics: Vec<(Metric, bool)> = metrics
         .into_iter()
-        .flat_map(|figure| [(figure, false), (figure, true)])
-        .filter(|&(figure, is_theory)| !is_theory || has_theory(figure))
+        .flat_map(|metric| [(metric, false), (metric, true)])
+        .filter(|&(metric, is_theory)| !is_theory || has_theory(metric))
         .collect();
     let choices = group.choices();
     let row = |row: &rows::Row<'_>| {
         let chosen = choices.iter().map(|name| row.point.setting(name));
-        let cell = |&(figure, is_theory): &(Figure, bool)| {
+        let cell = |&(metric, is_theory): &(Metric, bool)| {
             if is_theory {
-                return Cell::of(row.point.theory(figure));
+                return Cell::of(row.point.theory(metric));
             }
-            let estimate = row.estimate(figure).filter(|estimate| estimate.value.is_finite());
+            let estimate = row.estimate(metric).filter(|estimate| estimate.value.is_finite());
             let interval =
-                estimate.as_ref().and_then(|estimate| estimate.interval).filter(|_| answered.contains(&figure));
-            let text = interval.map(|ends| interval_text(figure, ends)).unwrap_or_default();
+                estimate.as_ref().and_then(|estimate| estimate.interval).filter(|_| answered.contains(&metric));
+            let text = interval.map(|ends| interval_text(metric, ends)).unwrap_or_default();
             Cell {
-                text: if row.is_lower_bound(figure) { "or more".into() } else { text },
-                grey: row.point.too_few(figure).is_some(),
+                text: if row.is_lower_bound(metric) { "or more".into() } else { text },
+                grey: row.point.too_few(metric).is_some(),
                 ..Cell::of(estimate.map(|estimate| estimate.value))
             }
         };
@@ -101,35 +101,35 @@ fn filled(group: &Group, precedence: &Precedence, table: &figures::Table) -> Opt
                 .chain(chosen)
                 .chain(has_faults.then(|| row.fault.clone()))
                 .collect(),
-            cells: figures.iter().map(cell).collect(),
+            cells: metrics.iter().map(cell).collect(),
             doubts: row
                 .point
                 .warned(None)
                 .iter()
                 .map(ToString::to_string)
-                .chain(unfinished(row.point, table.figures, answered))
+                .chain(unfinished(row.point, table.metrics, answered))
                 .collect(),
         }
     };
-    let column = |&(figure, is_theory): &(Figure, bool)| Column {
-        title: if is_theory { "theory".into() } else { figure.title_in(&group.points[0].lines[0]) },
-        unit: ReportUnit::of(figure),
+    let column = |&(metric, is_theory): &(Metric, bool)| Column {
+        title: if is_theory { "theory".into() } else { metric.title_in(&group.points[0].lines[0]) },
+        unit: ReportUnit::of(metric),
     };
     let chosen = choices.iter().map(|&name| name.to_owned());
     Some(Table {
         title: table.title.into(),
         note: listed(table.legend, |(_, sentence)| (*sentence).to_owned(), ". "),
         names: heads(group).into_iter().chain(chosen).chain(has_faults.then(|| "fault".to_owned())).collect(),
-        columns: figures.iter().map(column).collect(),
+        columns: metrics.iter().map(column).collect(),
         rows: rows.iter().map(row).collect(),
     })
 }
 
-/// Names the figures of the answer that leave out cases which had not ended with their trial.
-fn unfinished(point: &Point, figures: &[Figure], answered: &[Figure]) -> Option<String> {
+/// Names the metrics of the answer that leave out cases which had not ended with their trial.
+fn unfinished(point: &Point, metrics: &[Metric], answered: &[Metric]) -> Option<String> {
     let is_unfinished =
-        |figure: &&Figure| answered.contains(figure) && point.lines.iter().any(|line| figure.is_unfinished(line));
-    let names: Vec<_> = figures.iter().filter(is_unfinished).map(|figure| figure.name).collect();
+        |metric: &&Metric| answered.contains(metric) && point.lines.iter().any(|line| metric.is_unfinished(line));
+    let names: Vec<_> = metrics.iter().filter(is_unfinished).map(|metric| metric.name).collect();
     (!names.is_empty()).then(|| {
         PointWarning::new(
             "unfinished",
@@ -140,8 +140,8 @@ fn unfinished(point: &Point, figures: &[Figure], answered: &[Figure]) -> Option<
 }
 
 /// Formats an interval; empty if its ends read the same.
-fn interval_text(figure: Figure, ends: [f64; 2]) -> String {
-    let [low, high] = ends.map(|end| if end.is_finite() { figure.short_text(end) } else { "never".into() });
+fn interval_text(metric: Metric, ends: [f64; 2]) -> String {
+    let [low, high] = ends.map(|end| if end.is_finite() { metric.short_text(end) } else { "never".into() });
     if low == high { String::new() } else { format!("{low} to {high}") }
 }
 

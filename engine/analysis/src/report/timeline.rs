@@ -49,10 +49,10 @@ pub(super) fn section(
     };
     let intervals: Vec<Intervals> = runs.iter().map(of_run).collect();
     let arrangements = group.arrange(&[], Direction::Rows).into_iter();
-    let figures = layout.add("timeline", arrangements.map(|mut each| (plots(&mut each, runs, &intervals), each)));
+    let charts = layout.add("timeline", arrangements.map(|mut each| (plots(&mut each, runs, &intervals), each)));
     let text = "A row for each point, in steps of a second, and of 50 ms around faults. The coloured line and the labels are the \
                 first repetition, with the ids of replicas. Events of later repetitions are short strokes at the bottom.";
-    Section { figures, ..Section::new("timeline", "Over time", &[text]) }.unless_empty()
+    Section { charts, ..Section::new("timeline", "Over time", &[text]) }.unless_empty()
 }
 
 fn plots(arrangement: &mut Arrangement<'_>, runs: &[StoredRun], intervals: &[Intervals]) -> Vec<Plot> {

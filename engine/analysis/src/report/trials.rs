@@ -19,12 +19,12 @@ pub(super) fn coverage(group: &Group, layout: &mut PageLayout) -> Option<Section
         let y = Axis::linear("nodes reached", ReportUnit::Share, [1.0]);
         (vec![Plot::new(of.title.into(), &x, &y, contents)], arrangement)
     });
-    let figures = layout.add(of.id, drawn);
+    let charts = layout.add(of.id, drawn);
     let text = format!(
         "{}, over all trials; the line is the median of the repetitions, and the band their minimum and maximum.",
         of.text
     );
-    Section { figures, ..Section::new(of.id, of.title, &[&text]) }.unless_empty()
+    Section { charts, ..Section::new(of.id, of.title, &[&text]) }.unless_empty()
 }
 
 fn curve(key: usize, point: &Point, pointer: &str) -> ChartSeries {

@@ -1,8 +1,8 @@
-//! Warnings for a table: letters for some rows, marks at single figures, and one note for what all rows share.
+//! Warnings for a table: letters for some rows, marks at single metrics, and one note for what all rows share.
 
 use std::fmt::Write as _;
 
-use quorumbench_config::spec::figures::Figure;
+use quorumbench_config::spec::metrics::Metric;
 use quorumbench_config::text::prefix;
 use quorumbench_config::text::terminal::wrap;
 use quorumbench_harness::diagnosis::warnings::{GENERATOR_LIMITED, NOT_LINEARIZABLE, UNCHECKED};
@@ -42,7 +42,7 @@ struct WarningGroup<'a> {
     example: &'a PointWarning,
     /// Number of repetitions with the warning.
     runs: usize,
-    /// Letter that marks rows; none if all rows share the warning, or marks at single figures show it.
+    /// Letter that marks rows; none if all rows share the warning, or marks at single metrics show it.
     letter: Option<char>,
 }
 
@@ -72,7 +72,7 @@ impl<'a> Doubts<'a> {
             say(" ~ fewer than ten commands lie beyond this percentile");
         }
         if marks.doubted {
-            let is_polled = self.rows.iter().any(|row| row.is_doubted(Figure::known("cpu")));
+            let is_polled = self.rows.iter().any(|row| row.is_doubted(Metric::known("cpu")));
             say(&format!("{DOUBTED}{}", if is_polled { ", or a CPU time that polling lowered" } else { "" }));
         }
         let runs: usize = self.rows.iter().map(|row| row.results.len()).sum();
@@ -171,11 +171,11 @@ pub(crate) fn checked(runs: &[&PointRecord]) -> Option<Checked> {
 /// Smallest share of the generator's delay in response times that is reported.
 const MIN_LAG_SHARE: f64 = 0.1;
 
-/// Returns true if a row has this warning, and no mark at a figure shows it.
+/// Returns true if a row has this warning, and no mark at a metric shows it.
 fn is_noted(row: &Point, code: &str) -> bool {
     match code {
         "too_few_samples" | UNCHECKED => false,
-        GENERATOR_LIMITED if ["p50", "p99"].iter().any(|name| row.is_doubted(Figure::known(name))) => false,
+        GENERATOR_LIMITED if ["p50", "p99"].iter().any(|name| row.is_doubted(Metric::known(name))) => false,
         _ => row.results.iter().any(|run| run.doubts().any(|warning| warning.code() == code)),
     }
 }

@@ -1,9 +1,9 @@
-//! Tables of figures for a terminal.
+//! Tables of metrics for a terminal.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use quorumbench_config::sorting::SharedSort;
-use quorumbench_config::spec::figures::{Figure, IN_REPORTS, Needs, Scale, Table};
+use quorumbench_config::spec::metrics::{IN_REPORTS, Metric, Needs, Scale, Table};
 use quorumbench_config::text::terminal::{self, Column, wrap};
 use quorumbench_config::text::{NONE, percent_text, two_digits};
 use quorumbench_harness::results::{Leaders, WORLD};
@@ -20,20 +20,20 @@ pub(super) struct Tables<'a> {
     group: &'a Group,
     /// The points; those that differ only in their protocol are neighbours.
     points: Vec<&'a Point>,
-    /// Figures that no terminal is too narrow for.
-    asked: &'a [Figure],
+    /// Metrics that no terminal is too narrow for.
+    asked: &'a [Metric],
     width: usize,
 }
 
-/// A table as text, with the figures that it shows and the marks in their cells.
+/// A table as text, with the metrics that it shows and the marks in their cells.
 struct Drawn {
     text: String,
-    figures: Vec<Figure>,
+    metrics: Vec<Metric>,
     marks: Marks,
 }
 
 impl<'a> Tables<'a> {
-    pub(super) fn new(group: &'a Group, mut points: Vec<&'a Point>, asked: &'a [Figure], width: usize) -> Self {
+    pub(super) fn new(group: &'a Group, mut points: Vec<&'a Point>, asked: &'a [Metric], width: usize) -> Self {
         let axes = naming(group);
         // A baseline stands with the first value of an axis that does not apply to it.
         let rank = |axis: &Varied, point: &Point| axis.rank(point) % axis.values.len();
@@ -41,7 +41,7 @@ impl<'a> Tables<'a> {
         Self { group, points, asked, width }
     }
 
-    /// Formats each table that has figures, with its title and its notes.
+    /// Formats each table that has metrics, with its title and its notes.
     pub(super) fn all(&self) -> Vec<String> {
         self.group.family.tables.iter().filter_map(|table| self.titled(table)).chain(self.by_member()).collect()
     }
@@ -66,21 +66,21 @@ impl<'a> Tables<'a> {
             [("requests", 2), ("p50", 0), ("p99", 0), ("max", 1), ("errors", 3), ("downtime", 0), ("unreachable", 4)]
         {
             let cells = rows.iter().map(|(point, member)| {
-                let figure = Figure::of_member(title, member)?;
+                let metric = Metric::of_member(title, member)?;
                 let mark = if title == "downtime" && point.has_lasting_downtime_at(member) { AT_LEAST } else { "" };
                 point
-                    .value(figure)
+                    .value(metric)
                     .filter(|&value| value > 0.0)
-                    .map(|value| format!("{mark}{}", figure.short_text(value)))
+                    .map(|value| format!("{mark}{}", metric.short_text(value)))
             });
-            columns.push(Column::figures(title, rank, cells.map(Option::unwrap_or_default)));
+            columns.push(Column::numbers(title, rank, cells.map(Option::unwrap_or_default)));
         }
         columns.retain(|column| !column.is_empty());
         Some(format!("By member:\n{}", terminal::table(columns, self.width)))
     }
 
     fn titled(&self, table: &Table) -> Option<String> {
-        let Drawn { text: drawn, figures, marks } = self.draw(table)?;
+        let Drawn { text: drawn, metrics, marks } = self.draw(table)?;
         if table.title == self.group.family.tables[0].title && table.needs == Needs::Commands {
             let notes = Doubts::of(&self.points).text(marks, self.width);
             return Some(if notes.is_empty() { drawn } else { format!("{drawn}\n\n{}", notes.trim_end()) });
@@ -92,41 +92,41 @@ impl<'a> Tables<'a> {
         };
         let title = if table.needs == Needs::Regions { "Latency by region" } else { table.title };
         let title = wrap(&format!("{title}{kind}:"), self.width, "");
-        let legend = wrap(&format!(" {}", legend(table, &figures, marks)), self.width, " ");
+        let legend = wrap(&format!(" {}", legend(table, &metrics, marks)), self.width, " ");
         Some(format!("{title}\n{drawn}\n{legend}").trim_end().to_owned())
     }
 
     fn draw(&self, table: &Table) -> Option<Drawn> {
         let rows = rows(table, &self.points);
-        let mut figures = columns(table, &rows, self.asked, IN_REPORTS - 1);
+        let mut metrics = columns(table, &rows, self.asked, IN_REPORTS - 1);
         let is_telling = |place| rows.iter().any(|row| row.has_any(place));
-        figures.retain(|figure| self.asked.contains(figure) || figure.shown_if.is_none_or(is_telling));
+        metrics.retain(|metric| self.asked.contains(metric) || metric.shown_if.is_none_or(is_telling));
         if table.needs == Needs::Regions {
-            figures.retain(|figure| self.asked.contains(figure));
-            figures.splice(0..0, self.by_region());
+            metrics.retain(|metric| self.asked.contains(metric));
+            metrics.splice(0..0, self.by_region());
         }
-        let first = *figures.first()?;
+        let first = *metrics.first()?;
         let mut columns = self.names(table, &rows);
-        // The figure of each column that has one, and the marks in its cells.
+        // The metric of each column that has one, and the marks in its cells.
         let mut contents = BTreeMap::new();
         columns.retain(|column| !column.is_empty());
-        for figure in figures {
-            let rank = if self.asked.contains(&figure) { 0 } else { figure.rank };
-            let has_spread = figure == first || self.asked.first() == Some(&figure) && table.needs != Needs::Commands;
+        for metric in metrics {
+            let rank = if self.asked.contains(&metric) { 0 } else { metric.rank };
+            let has_spread = metric == first || self.asked.first() == Some(&metric) && table.needs != Needs::Commands;
             let mut marks = Marks::default();
-            let column = Column::figures(
-                &figure.title_in(&rows[0].point.lines[0]),
+            let column = Column::numbers(
+                &metric.title_in(&rows[0].point.lines[0]),
                 rank,
-                rows.iter().map(|row| cell(row, figure, has_spread, &mut marks)),
+                rows.iter().map(|row| cell(row, metric, has_spread, &mut marks)),
             );
             if !column.is_empty() {
-                contents.insert(columns.len(), (figure, marks));
+                contents.insert(columns.len(), (metric, marks));
                 columns.push(column);
             }
             let theory =
-                |row: &Row<'_>| row.point.theory(figure).map(|value| figure.short_text(value)).unwrap_or_default();
+                |row: &Row<'_>| row.point.theory(metric).map(|value| metric.short_text(value)).unwrap_or_default();
             columns.extend(
-                Some(Column::figures("theory", rank + THEORY_RANK, rows.iter().map(theory)))
+                Some(Column::numbers("theory", rank + THEORY_RANK, rows.iter().map(theory)))
                     .filter(|it| !it.is_empty()),
             );
         }
@@ -139,20 +139,20 @@ impl<'a> Tables<'a> {
             self.separate(&mut columns, &rows);
         }
         let (text, shown) = terminal::fitted(columns, self.width);
-        let (figures, marks): (Vec<Figure>, Vec<Marks>) =
+        let (metrics, marks): (Vec<Metric>, Vec<Marks>) =
             shown.iter().filter_map(|index| contents.get(index)).copied().unzip();
-        Some(Drawn { text, figures, marks: marks.into_iter().fold(Marks::default(), Marks::or) })
+        Some(Drawn { text, metrics, marks: marks.into_iter().fold(Marks::default(), Marks::or) })
     }
 
-    /// Returns p50 and p99 of each region with clients, and the figures of single regions that are asked for.
-    fn by_region(&self) -> Vec<Figure> {
+    /// Returns p50 and p99 of each region with clients, and the metrics of single regions that are asked for.
+    fn by_region(&self) -> Vec<Metric> {
         let regions = distinct(self.points.iter().flat_map(|point| point.client_regions()));
-        let usual = [Figure::known("p50").rank(1), Figure::known("p99").rank(2)];
-        let usual = usual.into_iter().flat_map(|figure| regions.iter().filter_map(move |name| figure.in_region(name)));
-        let mut figures: Vec<Figure> = usual.collect();
-        let asked = self.asked.iter().filter(|figure| figure.region().is_some() && !figures.contains(figure));
-        figures.extend(asked.filter(|_| !regions.is_empty()).collect::<Vec<_>>());
-        figures
+        let usual = [Metric::known("p50").rank(1), Metric::known("p99").rank(2)];
+        let usual = usual.into_iter().flat_map(|metric| regions.iter().filter_map(move |name| metric.in_region(name)));
+        let mut metrics: Vec<Metric> = usual.collect();
+        let asked = self.asked.iter().filter(|metric| metric.region().is_some() && !metrics.contains(metric));
+        metrics.extend(asked.filter(|_| !regions.is_empty()).collect::<Vec<_>>());
+        metrics
     }
 
     /// Returns the columns that name the rows.
@@ -209,8 +209,8 @@ impl<'a> Tables<'a> {
 }
 
 /// Returns the sentences of a table's legend, without those that explain only columns which it does not show.
-fn legend(table: &Table, shown: &[Figure], marks: Marks) -> String {
-    let is_needed = |names: &[&str]| names.is_empty() || shown.iter().any(|figure| names.contains(&figure.name));
+fn legend(table: &Table, shown: &[Metric], marks: Marks) -> String {
+    let is_needed = |names: &[&str]| names.is_empty() || shown.iter().any(|metric| names.contains(&metric.name));
     let mut sentences: Vec<&str> = table.legend.iter().filter(|(names, _)| is_needed(names)).map(|it| it.1).collect();
     if marks.doubted {
         sentences.push("? marks a value in doubt, such as a time that some trials never reached");
@@ -221,9 +221,9 @@ fn legend(table: &Table, shown: &[Figure], marks: Marks) -> String {
     sentences.join(". ")
 }
 
-/// Ranks by which a theory is dropped before its figure.
+/// Ranks by which a theory is dropped before its metric.
 const THEORY_RANK: u8 = 3;
-/// Rank of the leaders where figures do not depend on them.
+/// Rank of the leaders where metrics do not depend on them.
 const LEADER_RANK: u8 = 7;
 /// Fewest rows, on average, between two empty lines.
 const MIN_SET: usize = 3;
@@ -243,34 +243,34 @@ fn leader(point: &Point) -> String {
     if count == all { leader } else { format!("{leader} ({count} of {all} runs)") }
 }
 
-/// Formats a figure, after `?` if it is in doubt, or `~` if it has too few samples. Adds the marks that it uses to `marks`.
-fn cell(row: &Row<'_>, figure: Figure, has_spread: bool, marks: &mut Marks) -> String {
-    let Some(estimate) = row.estimate(figure) else {
-        return if figure.is_of_faults() || figure.rank == 0 { NONE.to_owned() } else { String::new() };
+/// Formats a metric, after `?` if it is in doubt, or `~` if it has too few samples. Adds the marks that it uses to `marks`.
+fn cell(row: &Row<'_>, metric: Metric, has_spread: bool, marks: &mut Marks) -> String {
+    let Some(estimate) = row.estimate(metric) else {
+        return if metric.is_of_faults() || metric.rank == 0 { NONE.to_owned() } else { String::new() };
     };
-    let doubted = estimate.value.is_finite() && row.point.is_doubted(figure);
-    let too_few = estimate.value.is_finite() && !doubted && row.point.too_few(figure).is_some();
-    let spread = spread(figure, &estimate).filter(|_| has_spread).unwrap_or_default();
+    let doubted = estimate.value.is_finite() && row.point.is_doubted(metric);
+    let too_few = estimate.value.is_finite() && !doubted && row.point.too_few(metric).is_some();
+    let spread = spread(metric, &estimate).filter(|_| has_spread).unwrap_or_default();
     *marks = marks.or(Marks { doubted, too_few, interval_of_trials: estimate.is_of_trials && !spread.is_empty() });
     let mark = match () {
         () if doubted => "?",
         () if too_few => "~",
-        () if row.is_lower_bound(figure) => AT_LEAST,
+        () if row.is_lower_bound(metric) => AT_LEAST,
         () => "",
     };
-    format!("{mark}{}{spread}", figure.short_text(estimate.value))
+    format!("{mark}{}{spread}", metric.short_text(estimate.value))
 }
 
 /// Formats an interval: half of it for a plain mean over trials, and otherwise the same percentage as in the answer.
-fn spread(figure: Figure, estimate: &Estimate) -> Option<String> {
+fn spread(metric: Metric, estimate: &Estimate) -> Option<String> {
     let [low, high] = estimate.interval.filter(|[low, high]| (high - low).is_finite())?;
     let half = (high - low) / 2.0;
-    if figure.scale == Scale::Number && estimate.is_of_trials {
+    if metric.scale == Scale::Number && estimate.is_of_trials {
         return (half > 0.0).then(|| format!(" \u{b1}{}", two_digits(half)));
     }
-    if estimate.value <= 0.0 || figure.scale == Scale::Share {
+    if estimate.value <= 0.0 || metric.scale == Scale::Share {
         None
-    } else if figure.short_text(low) == figure.short_text(high) {
+    } else if metric.short_text(low) == metric.short_text(high) {
         Some(" \u{b1}0 %".into())
     } else {
         Some(format!(" \u{b1}{}", percent_text(reach(estimate.value, [low, high]))))

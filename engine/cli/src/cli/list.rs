@@ -1,11 +1,11 @@
-//! Command `quorumbench list`: what there is to measure, and the references of keys and figures.
+//! Command `quorumbench list`: what there is to measure, and the references of keys and metrics.
 
 use std::fmt::Write as _;
 use std::path::{Path, PathBuf};
 
 use clap::Args;
 use quorumbench_config::bundled::{self, BundledConfig};
-use quorumbench_config::spec::figures::{self, Figure};
+use quorumbench_config::spec::metrics::{self, Metric};
 use quorumbench_config::spec::{BundledSystem, keys::reference, question};
 use quorumbench_config::text::console::{CommandError, print};
 use quorumbench_config::text::terminal::{width, wrap};
@@ -62,12 +62,12 @@ impl ListArgs {
         }
         match (&*path.to_string_lossy(), self.markdown) {
             ("warnings", true) => Ok(print(&warnings::page())),
-            ("figures" | "metrics", true) => Ok(print(&figures::page())),
+            ("figures" | "metrics", true) => Ok(print(&metrics::page())),
             ("keys", true) => Ok(print(&reference::page())),
             (_, true) => Err(CommandError::usage("--markdown is for `keys`, `metrics` and `warnings`")),
             ("all", _) => Ok(print_list(&bundled::list())),
             ("warnings", _) => Ok(print_list(&warnings::list())),
-            ("figures" | "metrics", _) => Ok(print_list(&figures::list())),
+            ("figures" | "metrics", _) => Ok(print_list(&metrics::list())),
             ("keys", _) => Ok(print_list(&reference::list())),
             (name, _) if name.contains('.') && !is_file => {
                 reference::explanation(name).map(|text| print_list(&text)).map_err(CommandError::usage)
@@ -106,7 +106,7 @@ fn search(word: &str) -> Option<String> {
         }
     }
     let keys = reference::search(&word.to_lowercase(), &is_found).into_iter().map(|key| (key.full_label(), key.doc));
-    let metrics = Figure::all().map(|figure| (figure.label().to_owned(), figure.definition));
+    let metrics = Metric::all().map(|metric| (metric.label().to_owned(), metric.definition));
     let warnings = warning_kinds().filter(|kind| warnings::explanation(kind.code).is_some());
     let warnings = warnings.map(|kind| (kind.code.to_owned(), kind.meaning));
     let systems = BundledSystem::ALL.iter().map(|system| (system.name.to_owned(), system.summary()));

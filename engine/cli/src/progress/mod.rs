@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
-use quorumbench_config::spec::figures::{Figure, ResultKind, Unit};
+use quorumbench_config::spec::metrics::{Metric, ResultKind, Unit};
 use quorumbench_config::text::console::{note, shown};
 use quorumbench_config::text::terminal::{line_width, width, wrap};
 use quorumbench_config::text::{percent_text, precision_line, prefix, thousands};
@@ -335,7 +335,7 @@ impl Observer for Progress<'_> {
 /// Lists the figures of a result that its family shows while a run goes on.
 fn figures_text(line: &Json) -> String {
     let text = |name: &&str| {
-        let figure = Figure::known(name);
+        let figure = Metric::known(name);
         let (title, value) = (figure.title_in(line), figure.short_text(figure.of(line)?));
         Some(if figure.unit == Unit::PerSecond { format!("{value} {title}") } else { format!("{title} {value}") })
     };

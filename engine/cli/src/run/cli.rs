@@ -12,14 +12,15 @@ use clap::{ArgGroup, Args};
 use quorumbench_analysis::compare::cli::{gate, metric, percent};
 use quorumbench_analysis::compare::judgement::Request;
 use quorumbench_analysis::compare::{
-    Build, Design, InterleaveError, InterleaveFailure, Interleaving, Metric, SIDES, UntilKnown, end_with_conductor,
+    Build, Design, InterleaveError, InterleaveFailure, Interleaving, SIDES, UntilKnown, end_with_conductor,
     interleave_rates, least_observations, store_failure,
 };
 use quorumbench_analysis::limits::Limits;
 use quorumbench_analysis::verdict::{FailOn, Failure, Verdict};
 use quorumbench_config::bundled;
-use quorumbench_config::spec::figures::Needs;
 use quorumbench_config::spec::keys::RATE;
+use quorumbench_config::spec::metrics::Metric;
+use quorumbench_config::spec::metrics::Needs;
 use quorumbench_config::spec::{CounterName, Point, Spec};
 use quorumbench_config::text::console::{CommandError, exit, note, print, say, stop_on_signals, typed};
 use quorumbench_config::text::terminal;
@@ -315,7 +316,7 @@ impl RunArgs {
     fn load(&self, config: &Path) -> Result<Spec, Box<dyn std::error::Error>> {
         let mut overrides = self.overrides_of(config);
         if self.base().is_none() && !self.compared.is_empty() {
-            let names: Vec<&str> = self.compared.iter().map(|figure| figure.name).collect();
+            let names: Vec<&str> = self.compared.iter().map(|metric| metric.name).collect();
             overrides.push(format!("question.figures={names:?}"));
         }
         if let Some(slo) = &self.slo {
@@ -330,7 +331,7 @@ impl RunArgs {
         }
         let spec = bundled::load(config, &overrides)?;
         let slo = Limits::of_config(&spec)?;
-        let mut named = self.compared.iter().copied().chain(slo.iter().flat_map(Limits::figures));
+        let mut named = self.compared.iter().copied().chain(slo.iter().flat_map(Limits::metrics));
         if spec.has(Needs::Counting) || !named.any(Metric::is_counted) {
             return Ok(spec);
         }

@@ -2,7 +2,7 @@
 
 use std::io::ErrorKind;
 
-use quorumbench_config::spec::figures::Needs;
+use quorumbench_config::spec::metrics::Needs;
 use quorumbench_config::spec::{Emulation, Placement, Point, Spec};
 use quorumbench_harness::family;
 use quorumbench_machines::remote;

@@ -14,7 +14,7 @@ use quorumbench_analysis::safety::VIOLATION;
 use quorumbench_analysis::summary::{Summary, plots_and_checks};
 use quorumbench_analysis::verdict::{Failure, Verdict};
 use quorumbench_config::spec::Spec;
-use quorumbench_config::spec::figures::Figure;
+use quorumbench_config::spec::metrics::Metric;
 use quorumbench_config::text::console::{CommandError, note, print, print_coloured, say};
 use quorumbench_config::text::program;
 use quorumbench_config::text::terminal::{self, wrap};
@@ -63,8 +63,8 @@ pub(super) fn show(
     let (printed, text) = if form == Form::Json {
         (print(&json_text(finished, &lines, &answer)), String::new())
     } else {
-        let [figures, text] = texts(&run, &answer, &finished.doubts, form)?;
-        (print_coloured(&figures), text + &places_text(&finished.dir))
+        let [metrics, text] = texts(&run, &answer, &finished.doubts, form)?;
+        (print_coloured(&metrics), text + &places_text(&finished.dir))
     };
     // The answer comes last, and so stays on the screen.
     let verdict = answer.findings.verdict;
@@ -75,12 +75,12 @@ pub(super) fn show(
 /// Formats the plots and tables of a run, and its answer. `doubts` are about the machine.
 pub(super) fn texts(run: &StoredRun, answer: &Answer, doubts: &[String], form: Form) -> Result<[String; 2], BadLine> {
     let (mut lines, width, is_verbose) = (answer.lines(), terminal::width(), form == Form::Verbose);
-    let mut figures = String::new();
+    let mut metrics = String::new();
     if !answer.is_too_busy() {
-        let [plots, checks] = plots_and_checks(run, &answer.figures, width)?;
-        figures.extend(plots.iter().flat_map(|plot| ["\n", plot, "\n"]));
+        let [plots, checks] = plots_and_checks(run, &answer.metrics, width)?;
+        metrics.extend(plots.iter().flat_map(|plot| ["\n", plot, "\n"]));
         if is_verbose {
-            figures += &tables_text(run, &answer.figures, doubts, width)?;
+            metrics += &tables_text(run, &answer.metrics, doubts, width)?;
         } else {
             let before_basis = lines.len().saturating_sub(1);
             let machine = Line::new("Machine", doubts.iter().map(|doubt| Entry::main(doubt_text(doubt))));
@@ -88,7 +88,7 @@ pub(super) fn texts(run: &StoredRun, answer: &Answer, doubts: &[String], form: F
         }
     }
     let text = for_terminal(&lines, width, is_verbose);
-    Ok([figures, if text.is_empty() { text } else { format!("\n{text}") }])
+    Ok([metrics, if text.is_empty() { text } else { format!("\n{text}") }])
 }
 
 fn doubt_text(doubt: &str) -> String {
@@ -96,7 +96,7 @@ fn doubt_text(doubt: &str) -> String {
 }
 
 /// Formats the tables, the warnings and the `doubts` about the machine for `width` columns.
-fn tables_text(run: &StoredRun, asked: &[Figure], doubts: &[String], width: usize) -> Result<String, BadLine> {
+fn tables_text(run: &StoredRun, asked: &[Metric], doubts: &[String], width: usize) -> Result<String, BadLine> {
     let Summary { mut tables, warnings } = Summary::of(run, asked, width)?;
     let doubts = doubts.iter().map(|doubt| doubt_text(doubt));
     let notes: Vec<String> =

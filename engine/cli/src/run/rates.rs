@@ -17,7 +17,7 @@
 use std::sync::atomic::AtomicBool;
 
 use quorumbench_analysis::gaps::{Gap, Wanted};
-use quorumbench_config::spec::figures::Figure;
+use quorumbench_config::spec::metrics::Metric;
 use quorumbench_config::spec::{CurveRates, Point, Run, Spec};
 use quorumbench_config::text::three_digits;
 use quorumbench_harness::cluster::DriveError;
@@ -137,7 +137,7 @@ fn finding(curve: &SearchedCurve, run: Run) -> String {
         }
         Some(_) => "",
     };
-    let unit = Figure::known("throughput").title_in(&json!({"axes": curve.axes}));
+    let unit = Metric::known("throughput").title_in(&json!({"axes": curve.axes}));
     format!("{about} {} {unit}, in {probes} probes{advice}", three_digits(highest_rate))
 }
 

@@ -12,7 +12,7 @@ use quorumbench_analysis::limits::{Limit, Limits, wanted_trials};
 use quorumbench_analysis::ratios::next_check;
 use quorumbench_analysis::safety::VIOLATION;
 use quorumbench_analysis::uncertain_rates::UncertainRates;
-use quorumbench_config::spec::figures::described_figures;
+use quorumbench_config::spec::metrics::described_metrics;
 use quorumbench_config::spec::{MIN_ROUNDS, Placement, Point, Run, Spec, StoppingRule};
 use quorumbench_config::text::json_text;
 use quorumbench_harness::cluster::Phase;
@@ -320,7 +320,7 @@ impl Sweep<'_> {
         if let Some(violation) = finished.violation() {
             dir.note(VIOLATION, json!(violation));
         }
-        dir.note("figures", described_figures(&finished.lines()));
+        dir.note("figures", described_metrics(&finished.lines()));
         let ending = match &finished.failure {
             None => Ending::Complete,
             Some(RunError::Interrupted) => Ending::Interrupted,

@@ -135,7 +135,7 @@ impl TuneArgs {
                  is a different metric",
             );
         }
-        for (limited, cost) in plan.slo.figures().filter_map(|it| Some((it.name, fair_cost(it, &space.spec)?.name))) {
+        for (limited, cost) in plan.slo.metrics().filter_map(|it| Some((it.name, fair_cost(it, &space.spec)?.name))) {
             note(&format!("note: {limited} falls when an update spreads more slowly; put the SLO on {cost} instead"));
         }
         if self.dry_run {
@@ -386,7 +386,7 @@ impl TuneArgs {
                 folder.document["steps"] = json!(folder.steps);
                 print(&format!("{}\n", folder.document));
             } else {
-                print(&folder.steps.iter().map(|step| line(step, &space.figures()) + "\n").collect::<String>());
+                print(&folder.steps.iter().map(|step| line(step, &space.metrics()) + "\n").collect::<String>());
             }
         }
         say(error);

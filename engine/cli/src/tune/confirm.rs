@@ -6,11 +6,11 @@
 //! many trials as its confidence bound needs. Ties go to the lower p99 or the lower traffic.
 
 use quorumbench_analysis::compare::statistics::median;
-use quorumbench_analysis::compare::{self, Design, Metric, judge};
+use quorumbench_analysis::compare::{self, Design, judge};
 use quorumbench_analysis::estimate::Estimate;
 use quorumbench_analysis::evidence::{Chance, Circumstances, Difference, Evidence};
 use quorumbench_config::sorting::SharedSort;
-use quorumbench_config::spec::figures::Figure;
+use quorumbench_config::spec::metrics::Metric;
 use quorumbench_protocols::Prng;
 use serde::{Deserialize, Deserializer, Serialize};
 
@@ -195,7 +195,7 @@ fn run(
     search.run(SearchPhase::Confirming, settings, load, seconds, repetition)
 }
 
-/// Reads a figure. One that a run lacked is infinite, and null in JSON.
+/// Reads a metric. One that a run lacked is infinite, and null in JSON.
 pub(super) fn number_or_infinity<'de, D: Deserializer<'de>>(from: D) -> Result<f64, D::Error> {
     Ok(Option::deserialize(from)?.unwrap_or(f64::INFINITY))
 }
@@ -283,11 +283,11 @@ fn try_default(search: &mut Search<'_>, settings: &Settings, rate: f64) -> Resul
 /// Compares the runs of the second level with those of the first, by the rule of a run's answer.
 pub(super) fn difference(plan: &Plan, objective: Objective, levels: [&LoadLevel; 2]) -> Difference {
     // Only the way in which values are combined matters, and every goal takes their median.
-    let figure = Figure::known("p50");
-    let estimates = levels.map(|level| Estimate::of(figure, level.values.clone()).expect("a level has a run"));
+    let metric = Metric::known("p50");
+    let estimates = levels.map(|level| Estimate::of(metric, level.values.clone()).expect("a level has a run"));
     let min_difference = plan.least_gain(objective);
     let circumstances = Circumstances { chance: Chance::Independent, comparisons: FINALISTS, min_difference };
-    Difference::between(figure, estimates.each_ref(), circumstances)
+    Difference::between(metric, estimates.each_ref(), circumstances)
 }
 
 impl Versus {

@@ -7,7 +7,7 @@ pub(crate) use quorumbench_analysis::evidence::Evidence;
 use quorumbench_analysis::limits::Limit;
 use quorumbench_analysis::lines::{Entry, Line, Role};
 use quorumbench_analysis::lists::bounds;
-use quorumbench_config::spec::figures::Scale;
+use quorumbench_config::spec::metrics::Scale;
 use quorumbench_config::spec::{Key, Point, Value};
 use quorumbench_config::text::thousands;
 
@@ -52,7 +52,7 @@ pub(super) fn lines(outcome: &TuneOutcome, remarks: &Remarks, space: &Space, pla
         ),
         Line::new("SLO", slo(outcome, plan).map(Entry::main)),
         Line::new(
-            &capitalized(&space.figures()[0].label().replace('-', " ")),
+            &capitalized(&space.metrics()[0].label().replace('-', " ")),
             best.into_iter().flat_map(|best| achieved(best, remarks, space, plan)).chain(edges.iter().map(Entry::main)),
         ),
         Line::new("Bottleneck", remarks.limit.iter().map(Entry::main)),
@@ -171,9 +171,9 @@ fn ties(chosen: &Contender, own_name: &str, outcome: &TuneOutcome, space: &Space
         let with_ratio = format!("{} ({:.2}x)", other.settings.text(), difference.ratio);
         match difference.evidence {
             Evidence::Same(_) if (1.0 + plan.tolerance) * levels.1.delay < levels.0.delay => {
-                let figure = space.figures()[1];
-                let [own, theirs] = [levels.0, levels.1].map(|level| figure.text(level.delay));
-                let (settings, name) = (other.settings.text(), figure.label());
+                let metric = space.metrics()[1];
+                let [own, theirs] = [levels.0, levels.1].map(|level| metric.text(level.delay));
+                let (settings, name) = (other.settings.text(), metric.label());
                 let load = if levels.0.rate == levels.1.rate { "" } else { " at its own rate" };
                 tied.push(format!(
                     "{settings} ({:.2}x, with {name} {theirs}{load} instead of {own})",
@@ -246,11 +246,11 @@ fn relief_of_clients(space: &Space) -> &'static str {
 fn achieved(contender: &Contender, remarks: &Remarks, space: &Space, plan: &Plan) -> Vec<Entry> {
     let met = contender.level().and_then(|level| level.rate).filter(|_| space.objective.is_rate());
     let Some(value) = met.or_else(|| contender.value()) else { return Vec::new() };
-    let figure = space.figures()[0];
-    let value = if figure.scale == Scale::Number && value.fract() != 0.0 {
-        figure.text(value)
+    let metric = space.metrics()[0];
+    let value = if metric.scale == Scale::Number && value.fract() != 0.0 {
+        metric.text(value)
     } else {
-        value_text(figure, value)
+        value_text(metric, value)
     };
     let value = match space.objective.rate {
         _ if space.objective.is_rate() => format!("{value}/s is sustained"),
@@ -272,7 +272,7 @@ fn achieved(contender: &Contender, remarks: &Remarks, space: &Space, plan: &Plan
     let missed = higher.chain(contender.ceiling.as_ref().and_then(|ceiling| ceiling.beyond)).reduce(f64::min);
     let bracket = met.and(missed).map(|missed| format!("the SLO was not met reliably at {}/s", thousands(missed)));
     let range = remarks.range.filter(|[low, high]| *high > MAX_QUIET_SPREAD * low).map(|ends| {
-        let [low, high] = ends.map(|end| value_text(figure, end));
+        let [low, high] = ends.map(|end| value_text(metric, end));
         format!("that is the median; all its runs of that length had {low} to {high}")
     });
     [value + &beside].into_iter().chain(bracket).chain(range).map(Entry::main).collect()

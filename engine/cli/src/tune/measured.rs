@@ -11,7 +11,7 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
 use quorumbench_analysis::safety::acknowledges_early;
 use quorumbench_config::spec::SpecError;
-use quorumbench_config::spec::figures::{Figure, ResultKind};
+use quorumbench_config::spec::metrics::{Metric, ResultKind};
 use quorumbench_config::text::console::{note, shown, typed};
 use quorumbench_config::text::{thousands, time_text};
 use quorumbench_harness::diagnosis::doubts::{Source, failing, named, warned};
@@ -126,7 +126,7 @@ impl Bench for Measured<'_> {
         let seen = seen?;
         runner.remember(trial, &seen);
         let step = Step::new(step, trial, &seen, runner.slo);
-        self.progress.show(trial.phase, &line(&step, &runner.space.figures()));
+        self.progress.show(trial.phase, &line(&step, &runner.space.metrics()));
         self.steps.push(step);
         Ok(seen)
     }
@@ -142,7 +142,7 @@ impl<'a> Runner<'a> {
     pub(super) fn remember(&self, trial: &TuneTrial, seen: &Observation) {
         let mut known = self.known();
         known.results.insert(digest(trial), (trial.clone(), seen.clone()));
-        let mut bounds = seen.figures.clone();
+        let mut bounds = seen.metrics.clone();
         bounds.retain(|name, _| name.starts_with(BOUND));
         if !bounds.is_empty() {
             known.proofs.insert(trial.settings.clone(), bounds);
@@ -200,15 +200,15 @@ impl<'a> Runner<'a> {
         let stored = stored.expect("a successful run has a point");
         let point = PointRecord::deserialize(&stored).ok();
         let mut seen = observed(&stored, point.as_ref(), self.slo, self.space.objective.goal);
-        seen.figures.extend(proof.unwrap_or_default());
+        seen.metrics.extend(proof.unwrap_or_default());
         for limit in &to_prove {
             if let Some(share) = limit.share_in(&stored) {
-                seen.figures.insert(format!("{BOUND}{}", limit.figure.name), share.worst);
-                seen.figures.insert(PROOF_TRIALS.into(), share.trials as f64);
+                seen.metrics.insert(format!("{BOUND}{}", limit.metric.name), share.worst);
+                seen.metrics.insert(PROOF_TRIALS.into(), share.trials as f64);
             }
         }
         if let Goal::Key(key) = self.space.objective.goal {
-            seen.figures.extend(trial.settings.number(key).map(|value| (key.coordinate.to_owned(), value)));
+            seen.metrics.extend(trial.settings.number(key).map(|value| (key.coordinate.to_owned(), value)));
         }
         match store_error {
             Some(source) => Err(TrialError::Unstored { seen: Box::new(seen), source }),
@@ -221,16 +221,16 @@ impl<'a> Runner<'a> {
 const AHEAD: &str = "runs/ahead";
 
 /// Describes a finished step in one line of text.
-pub(super) fn line(Step { step, trial, verdict, seen, .. }: &Step, figures: &[Figure; 2]) -> String {
+pub(super) fn line(Step { step, trial, verdict, seen, .. }: &Step, metrics: &[Metric; 2]) -> String {
     let (phase, settings) = (trial.phase.name(), trial.settings.text());
     let found = match trial.load {
         TrialLoad::Closed => format!("peaks at {} commands/s", thousands(seen.throughput)),
         TrialLoad::Open { rate } => {
-            format!("{} commands/s, p99 {}", thousands(rate), time_text(seen.figure("p99")))
+            format!("{} commands/s, p99 {}", thousands(rate), time_text(seen.metric("p99")))
         }
         TrialLoad::Epidemics { trials } => {
             let [goal, delay] =
-                figures.map(|figure| format!("{} {}", figure.name, figure.text(seen.figure(figure.name))));
+                metrics.map(|metric| format!("{} {}", metric.name, metric.text(seen.metric(metric.name))));
             format!("{trials} trials, {goal}, {delay}")
         }
     };
@@ -243,38 +243,38 @@ pub(super) fn line(Step { step, trial, verdict, seen, .. }: &Step, figures: &[Fi
     format!("  {:4} {phase:10} {settings}: {found}{verdict}", step + 1)
 }
 
-/// Returns every figure of a stored line, and under their names in a search the goal and its delay.
+/// Returns every metric of a stored line, and under their names in a search the goal and its delay.
 fn observed(line: &Json, point: Option<&PointRecord>, slo: &Slo, goal: Goal) -> Observation {
-    let lowered = if let Goal::Metric(figure) = goal { Some(figure) } else { None };
+    let lowered = if let Goal::Metric(metric) = goal { Some(metric) } else { None };
     let family = ResultKind::of(line);
     let own = OWN_NAMES
         .into_iter()
         .chain([("traffic", family.goal), ("rounds_mean", family.delay)])
         .filter(|_| point.is_none());
     let named = family
-        .figures()
-        .chain(slo.figures())
+        .metrics()
+        .chain(slo.metrics())
         .chain(lowered)
-        .map(|figure| (figure.name, figure))
-        .chain(own.map(|(own, name)| (own, Figure::known(name))));
-    let named = named.filter(|(_, figure)| !figure.is_unfinished(line));
-    let value = |figure: Figure| figure.limited_value(line).filter(|value| value.is_finite());
-    let mut figures: BTreeMap<_, _> =
-        named.filter_map(|(name, figure)| Some((name.to_owned(), value(figure)?))).collect();
-    let limited: Vec<Figure> = slo.figures().chain(lowered).collect();
-    let judged = limited.iter().copied().chain([Figure::known(family.goal)]);
-    let failed = judged.filter_map(|figure| failing(std::slice::from_ref(line), figure, &limited));
-    figures.extend(failed.map(|doubt| (format!("{FAILED}{}", doubt.kind.code), 1.0)));
+        .map(|metric| (metric.name, metric))
+        .chain(own.map(|(own, name)| (own, Metric::known(name))));
+    let named = named.filter(|(_, metric)| !metric.is_unfinished(line));
+    let value = |metric: Metric| metric.limited_value(line).filter(|value| value.is_finite());
+    let mut metrics: BTreeMap<_, _> =
+        named.filter_map(|(name, metric)| Some((name.to_owned(), value(metric)?))).collect();
+    let limited: Vec<Metric> = slo.metrics().chain(lowered).collect();
+    let judged = limited.iter().copied().chain([Metric::known(family.goal)]);
+    let failed = judged.filter_map(|metric| failing(std::slice::from_ref(line), metric, &limited));
+    metrics.extend(failed.map(|doubt| (format!("{FAILED}{}", doubt.kind.code), 1.0)));
     if point.is_some_and(is_deposed) && !slo.names("elections") {
-        figures.insert(format!("{FAILED}{DEPOSED}"), 1.0);
+        metrics.insert(format!("{FAILED}{DEPOSED}"), 1.0);
     }
     // Commands that wait because too many are in flight are late by the system's fault, not the generator's.
     let late = warned(std::slice::from_ref(line), None).into_iter().find(|doubt| doubt.kind.is_of_generator);
     let generator = late.filter(|_| point.is_none_or(|point| point.late == 0)).map(|doubt| doubt.found.text);
-    let Some(point) = point else { return Observation { figures, generator, ..Observation::default() } };
+    let Some(point) = point else { return Observation { metrics, generator, ..Observation::default() } };
     Observation {
         throughput: point.completed_per_s,
-        figures,
+        metrics,
         overloaded: point.is_behind(),
         lost: point.errors,
         generator,

@@ -3,8 +3,8 @@
 //! A request without a version has a flag for each rule that its program followed. A search continues under today's rules,
 //! so only the flags matter that say what its stored numbers mean.
 
-use quorumbench_config::spec::figures::{Figure, Scale};
 use quorumbench_config::spec::keys::WINDOW;
+use quorumbench_config::spec::metrics::{Metric, Scale};
 use quorumbench_config::spec::{Spec, sets_key};
 use serde_json::Value as Json;
 
@@ -45,7 +45,7 @@ fn second_metric(stored: &Json, request: &Request, spec: &Spec) -> Option<&'stat
     if stored["knows_trade_offs"] != true {
         return Some(if goal.is_some() { "traffic" } else { "rounds_mean" });
     }
-    let lowers_time = matches!(goal, Some(Goal::Metric(Figure { scale: Scale::Time, .. })));
+    let lowers_time = matches!(goal, Some(Goal::Metric(Metric { scale: Scale::Time, .. })));
     (lowers_time && stored["knows_update_rate"] != true).then_some(trade_off.cost_while_spreading)
 }
 
@@ -88,14 +88,14 @@ mod tests {
             flags["goal"] = "min-traffic".into();
             flags["lowered"] = lowered.into();
             let request = migrated("tune = ['gossip.interval']\ncluster.protocol = 'gossip'", flags);
-            request.space().map(|space| space.figures()[1].name).ok()
+            request.space().map(|space| space.metrics()[1].name).ok()
         };
         assert_eq!(second("min-rounds", json!({})), Some("traffic"));
         let traffic = migrated(
             "tune = ['gossip.interval']\ncluster.protocol = 'gossip'",
             json!({"goal": "min-traffic", "slo": "residue<1%"}),
         );
-        assert_eq!(traffic.space().map(|space| space.figures()[1].name).ok(), Some("rounds"));
+        assert_eq!(traffic.space().map(|space| space.metrics()[1].name).ok(), Some("rounds"));
         assert_eq!(second("min-time", json!({"knows_trade_offs": true})), Some("bytes-per-second"));
         let both = json!({"knows_trade_offs": true, "knows_update_rate": true});
         assert_eq!(second("min-time", both), Some("node-bandwidth"));

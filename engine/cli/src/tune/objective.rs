@@ -1,9 +1,9 @@
-//! The goal of a search, and the figure that it optimises.
+//! The goal of a search, and the metric that it optimises.
 
 use std::fmt;
 
-use quorumbench_config::spec::figures::{COMMANDS, Figure, Scale};
-use quorumbench_config::spec::{Key, Kind, Spec, figure_help};
+use quorumbench_config::spec::metrics::{COMMANDS, Metric, Scale};
+use quorumbench_config::spec::{Key, Kind, Spec, metric_help};
 use serde::{Deserialize, Serialize};
 
 use super::{Observation, Slo, TrialLoad};
@@ -17,7 +17,7 @@ pub(super) enum Goal {
     /// The least traffic of gossip, of failure detection, or of replicas that reconcile.
     MinTraffic,
     /// The lowest value of a metric.
-    Metric(Figure),
+    Metric(Metric),
     /// The lowest value of a key with whole numbers.
     Key(&'static Key),
 }
@@ -35,14 +35,14 @@ impl Goal {
         };
         let is_named = |key: &&&Key| key.axis && (key.coordinate == name.replace('-', "_") || key.full() == name);
         let key = Spec::keys().iter().find(is_named).filter(|key| matches!(key.kind, Kind::Count { .. }));
-        match (Figure::named(name), key) {
-            (Some(figure), _) if figure.more_is_better => {
+        match (Metric::named(name), key) {
+            (Some(metric), _) if metric.more_is_better => {
                 Err(format!("more is better for {name}: put a condition on it in --slo instead"))
             }
-            (Some(figure), _) => Ok(Self::Metric(figure)),
+            (Some(metric), _) => Ok(Self::Metric(metric)),
             (None, Some(key)) => Ok(Self::Key(key)),
             (None, None) => {
-                Err(format!("{name} is neither a key with whole numbers nor a metric: {}", figure_help(name)))
+                Err(format!("{name} is neither a key with whole numbers nor a metric: {}", metric_help(name)))
             }
         }
     }
@@ -52,7 +52,7 @@ impl Goal {
         let has_commands = match self {
             Self::MaxThroughput => true,
             Self::MinTraffic => false,
-            Self::Metric(figure) => COMMANDS.has(figure),
+            Self::Metric(metric) => COMMANDS.has(metric),
             Self::Key(_) => spec.points()[0].has_load(),
         };
         if has_commands { RunKind::Commands } else { RunKind::Trials }
@@ -68,7 +68,7 @@ impl Goal {
         match self {
             Self::MaxThroughput => "the highest throughput".into(),
             Self::MinTraffic => "the least traffic".into(),
-            Self::Metric(figure) => format!("the lowest {}", figure.name),
+            Self::Metric(metric) => format!("the lowest {}", metric.name),
             Self::Key(key) => format!("the lowest {}", key.full()),
         }
     }
@@ -79,7 +79,7 @@ impl fmt::Display for Goal {
         match self {
             Self::MaxThroughput => f.write_str("max-throughput"),
             Self::MinTraffic => f.write_str("min-traffic"),
-            Self::Metric(figure) => write!(f, "min-{}", figure.name),
+            Self::Metric(metric) => write!(f, "min-{}", metric.name),
             Self::Key(key) => write!(f, "min-{}", key.full()),
         }
     }
@@ -111,7 +111,7 @@ pub(super) struct Objective {
     pub(super) goal: Goal,
     /// Commands offered per second in every run; `None` if the search sets the rate, or runs trials.
     pub(super) rate: Option<f64>,
-    /// The figure that is weighed against the goal, if that is not the usual one.
+    /// The metric that is weighed against the goal, if that is not the usual one.
     pub(super) second: Option<&'static str>,
 }
 
@@ -120,35 +120,35 @@ impl Objective {
         Self { goal: runs.usual_goal(), rate: None, second: None }
     }
 
-    /// Makes the time that an SLO limits the second figure, in place of another time of a trade-off.
+    /// Makes the time that an SLO limits the second metric, in place of another time of a trade-off.
     pub(super) fn weigh_against(&mut self, slo: &Slo) {
-        let is_time = |figure: &Figure| figure.scale == Scale::Time;
-        if self.second.map(Figure::known).as_ref().is_some_and(is_time) {
-            self.second = slo.figures().find(is_time).map(|figure| figure.name).or(self.second);
+        let is_time = |metric: &Metric| metric.scale == Scale::Time;
+        if self.second.map(Metric::known).as_ref().is_some_and(is_time) {
+            self.second = slo.metrics().find(is_time).map(|metric| metric.name).or(self.second);
         }
     }
 
-    /// Returns true if the search raises the rate. All others lower a figure.
+    /// Returns true if the search raises the rate. All others lower a metric.
     pub(super) const fn is_rate(self) -> bool {
         matches!(self.goal, Goal::MaxThroughput)
     }
 
     /// Returns true if the search lowers the cost of a trade-off. Of equally cheap settings, the fastest is then the best.
     pub(super) fn lowers_cost(self) -> bool {
-        self.second.is_some() && matches!(self.goal, Goal::Metric(figure) if figure.scale == Scale::Bytes)
+        self.second.is_some() && matches!(self.goal, Goal::Metric(metric) if metric.scale == Scale::Bytes)
     }
 
-    /// Returns the name of the optimised figure in an [`Observation`].
+    /// Returns the name of the optimised metric in an [`Observation`].
     pub(super) const fn name(self) -> &'static str {
         match self.goal {
             Goal::MaxThroughput => "throughput",
             Goal::MinTraffic => "traffic",
-            Goal::Metric(figure) => figure.name,
+            Goal::Metric(metric) => metric.name,
             Goal::Key(key) => key.coordinate,
         }
     }
 
-    /// Returns the name of the figure that is weighed against it.
+    /// Returns the name of the metric that is weighed against it.
     pub(super) fn second_name(self) -> &'static str {
         if let Some(name) = self.second {
             return name;
@@ -161,9 +161,9 @@ impl Objective {
         }
     }
 
-    /// Returns the optimised figure of a run, and that which is weighed against it.
+    /// Returns the optimised metric of a run, and that which is weighed against it.
     pub(super) fn value_and_delay(self, seen: &Observation) -> (f64, f64) {
-        (if self.is_rate() { seen.throughput } else { seen.figure(self.name()) }, seen.figure(self.second_name()))
+        (if self.is_rate() { seen.throughput } else { seen.metric(self.name()) }, seen.metric(self.second_name()))
     }
 
     /// Returns a number that is higher for a better value.

@@ -246,7 +246,7 @@ fn proof_notes(plan: &Plan, finding: &TuneConclusion, whole: &[Whole]) -> Vec<St
 
 /// Names the machine as a cause, if other programs took much of it in runs at full length.
 fn busy_note(whole: &[Whole]) -> Option<String> {
-    let shares = whole.iter().filter_map(|run| run.seen.figures.get("other-programs").copied());
+    let shares = whole.iter().filter_map(|run| run.seen.metrics.get("other-programs").copied());
     let much: Vec<f64> =
         shares.filter(|&others_share| Interference { others_share, stolen_share: 0.0 }.is_much()).collect();
     let most = much.iter().copied().reduce(f64::max)? * 100.0;
@@ -318,7 +318,7 @@ fn front(objective: Objective, whole: &[Whole]) -> Vec<Tradeoff> {
 
 #[cfg(test)]
 mod tests {
-    use quorumbench_config::spec::figures::Figure;
+    use quorumbench_config::spec::metrics::Metric;
 
     use super::*;
     use crate::tune::confirm::{LoadLevel, Versus};
@@ -409,7 +409,7 @@ mod tests {
             repetitions: 5,
             seed: 1,
         };
-        let objective = Objective { goal: Goal::Metric(Figure::known("downtime")), rate: Some(100.0), second: None };
+        let objective = Objective { goal: Goal::Metric(Metric::known("downtime")), rate: Some(100.0), second: None };
         let found = finding(&plan, objective, &contenders, &[]);
         assert_eq!(found, TuneConclusion::Found { settings: settings("300ms") });
     }

@@ -9,7 +9,7 @@ use quorumbench_analysis::report::document::{
 };
 use quorumbench_analysis::report::{Charts, Report, SEARCH};
 use quorumbench_config::sorting::SharedSort;
-use quorumbench_config::spec::figures::Figure;
+use quorumbench_config::spec::metrics::Metric;
 use quorumbench_config::text::thousands;
 
 use super::journal::Step;
@@ -79,7 +79,7 @@ impl Searched<'_> {
     }
 
     fn finalists(&self) -> Table {
-        let [goal, delay] = self.space.figures();
+        let [goal, delay] = self.space.metrics();
         let row = |each: &Contender| {
             let at = each.confirmed.unwrap_or_default();
             let [ratio, verdict] = versus_cells(each, at);
@@ -93,8 +93,8 @@ impl Searched<'_> {
             ];
             TableRow { names: vec![self.name(&each.settings)], cells, doubts: Vec::new() }
         };
-        let figures = [goal, delay].map(|figure| Column { title: figure.title(), unit: ReportUnit::of(figure) });
-        let columns = figures.into_iter().chain([held_title(self.plan), VERSUS_TITLE, "verdict"].map(words)).collect();
+        let metrics = [goal, delay].map(|metric| Column { title: metric.title(), unit: ReportUnit::of(metric) });
+        let columns = metrics.into_iter().chain([held_title(self.plan), VERSUS_TITLE, "verdict"].map(words)).collect();
         let rows = self.contenders().iter().map(row).collect();
         Table { title: "Confirming runs".into(), note: String::new(), names: vec!["settings".into()], columns, rows }
     }
@@ -107,7 +107,7 @@ impl Searched<'_> {
     }
 
     fn candidates(&self) -> Table {
-        let (objective, [goal, _]) = (self.space.objective, self.space.figures());
+        let (objective, [goal, _]) = (self.space.objective, self.space.metrics());
         let row = |(settings, steps): (&Settings, Vec<&Step>)| {
             let last = steps[steps.len() - 1];
             let longest =
@@ -165,8 +165,8 @@ impl Searched<'_> {
         if series.iter().any(|series| series.key == finalists.len()) {
             legend.push(LegendEntry::others("other candidates"));
         }
-        let [goal, _] = self.space.figures();
-        let drawn = self.drawn_figure();
+        let [goal, _] = self.space.metrics();
+        let drawn = self.drawn_metric();
         let dots = || series.iter().flat_map(|series| &series.dots);
         let x = Axis::around(&goal.title(), ReportUnit::of(goal), dots().map(|dot| dot.x));
         let heights = dots().map(|dot| dot.y).chain(self.drawn_limit().map(|limit| limit.value));
@@ -177,24 +177,24 @@ impl Searched<'_> {
     }
 
     /// Returns the metric of the vertical axis.
-    fn drawn_figure(&self) -> Figure {
-        self.deciding_figure().unwrap_or_else(|| self.space.figures()[1])
+    fn drawn_metric(&self) -> Metric {
+        self.deciding_metric().unwrap_or_else(|| self.space.metrics()[1])
     }
 
     /// Returns the SLO's first metric if the search lowers a key, because only the SLO then decides how low it can go.
-    fn deciding_figure(&self) -> Option<Figure> {
-        if matches!(self.space.objective.goal, Goal::Key(_)) { self.plan.slo.figures().next() } else { None }
+    fn deciding_metric(&self) -> Option<Metric> {
+        if matches!(self.space.objective.goal, Goal::Key(_)) { self.plan.slo.metrics().next() } else { None }
     }
 
     /// Returns the condition of the SLO on the metric of the vertical axis.
     fn drawn_limit(&self) -> Option<Limit> {
-        self.plan.slo.limits().into_iter().find(|limit| limit.figure == self.drawn_figure())
+        self.plan.slo.limits().into_iter().find(|limit| limit.metric == self.drawn_metric())
     }
 
     /// Returns the place of a step's run on both axes.
     fn place(&self, step: &Step) -> (f64, f64) {
         let (value, delay) = self.space.objective.value_and_delay(&step.seen);
-        (value, self.deciding_figure().map_or(delay, |figure| step.seen.figure(figure.name)))
+        (value, self.deciding_metric().map_or(delay, |metric| step.seen.metric(metric.name)))
     }
 
     /// Returns a dot for each load of a candidate, from the lightest to the heaviest.

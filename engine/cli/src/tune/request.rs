@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
-use quorumbench_config::spec::figures::Figure;
 use quorumbench_config::spec::keys::NODES;
+use quorumbench_config::spec::metrics::Metric;
 use quorumbench_config::spec::{DescriptionFile, Spec};
 use quorumbench_config::text::console::CommandError;
 use serde::{Deserialize, Serialize};
@@ -89,5 +89,5 @@ impl Request {
 /// Returns the name under which a step has a metric; `None` for an unknown one.
 fn observed_name(name: &str) -> Option<&'static str> {
     let own = OWN_NAMES.into_iter().map(|(own, _)| own).find(|own| *own == name);
-    own.or_else(|| Some(Figure::named(name)?.name))
+    own.or_else(|| Some(Metric::named(name)?.name))
 }

@@ -43,17 +43,17 @@ pub(super) fn listed(spec: &Spec, goal: Option<&str>) -> Vec<u64> {
 pub(super) fn text(sizes: &[SizeOutcome], dir: &Path) -> String {
     let SizeOutcome { space, plan, .. } = &sizes[0];
     let column = |head: &str, cell: &dyn Fn(&Contender) -> Option<String>| {
-        Column::figures(
+        Column::numbers(
             head,
             0,
             sizes.iter().map(|size| size.outcome.chosen().and_then(cell).unwrap_or_else(|| "none".into())),
         )
     };
-    let mut columns = vec![Column::figures(NODES.name, 0, sizes.iter().map(|size| thousands(size.nodes as f64)))];
+    let mut columns = vec![Column::numbers(NODES.name, 0, sizes.iter().map(|size| thousands(size.nodes as f64)))];
     for (key, _) in &space.axes {
         columns.push(column(key.coordinate, &|chosen| chosen.settings.get(&key.full()).map(str::to_owned)));
     }
-    let [goal, second] = space.figures();
+    let [goal, second] = space.metrics();
     if space.axes.iter().all(|(key, _)| key.coordinate != goal.name) {
         columns.push(column(&goal.title(), &|chosen| Some(value_text(goal, chosen.value()?))));
     }

@@ -4,7 +4,7 @@ use std::fmt;
 
 use quorumbench_analysis::limits::Limit;
 use quorumbench_config::spec::Spec;
-use quorumbench_config::spec::figures::{COMMANDS, Figure};
+use quorumbench_config::spec::metrics::{COMMANDS, Metric};
 use quorumbench_config::text::{joined, thousands};
 use quorumbench_harness::diagnosis::doubts::{ENDLESS, named};
 use quorumbench_harness::diagnosis::warnings::OVERLOADED;
@@ -25,11 +25,11 @@ pub struct Slo {
 #[derive(Clone, Copy, Debug, PartialEq)]
 struct Condition {
     limit: Limit,
-    /// The figure's name in an [`Observation`].
+    /// The metric's name in an [`Observation`].
     name: &'static str,
 }
 
-/// Names that only `tune` has, with their figures. Elsewhere `rounds_mean` is the figure `rounds-mean`.
+/// Names that only `tune` has, with their metrics. Elsewhere `rounds_mean` is the metric `rounds-mean`.
 pub(super) const OWN_NAMES: [(&str, &str); 4] = [
     ("rounds_mean", "rounds"),
     ("rounds_p99", "rounds-p99"),
@@ -37,7 +37,7 @@ pub(super) const OWN_NAMES: [(&str, &str); 4] = [
     ("residue_max", "residue-max"),
 ];
 
-/// The beginning of a name in an [`Observation`] that is no figure, but the code of a warning for which the run keeps no limit.
+/// The beginning of a name in an [`Observation`] that is no metric, but the code of a warning for which the run keeps no limit.
 pub(super) const FAILED: &str = "failed:";
 
 /// The beginning of the name of a share's confidence bound in an [`Observation`].
@@ -47,7 +47,7 @@ pub(super) const DEPOSED: &str = "deposed";
 /// The name of the number of trials that these bounds come from.
 pub(super) const PROOF_TRIALS: &str = "bound:trials";
 
-/// Figure that counts the commands never answered.
+/// Metric that counts the commands never answered.
 const ERRORS: &str = "errors";
 
 /// Error for an invalid SLO: what is wrong with it, and how to correct it.
@@ -68,17 +68,17 @@ pub enum SloVerdict {
 }
 
 impl Slo {
-    /// Parses comma-separated conditions. Each is a figure, `<` or `<=` (where more is better `>` or `>=`), and a number,
+    /// Parses comma-separated conditions. Each is a metric, `<` or `<=` (where more is better `>` or `>=`), and a number,
     /// with a unit if it is a time.
     ///
     /// # Errors
-    /// Returns an [`SloError`] if the text is invalid, names a figure of other runs, or states what no run can hold:
+    /// Returns an [`SloError`] if the text is invalid, names a metric of other runs, or states what no run can hold:
     /// `p99<0ms`, `coverage>1`.
     pub fn parse(text: &str, runs: RunKind) -> Result<Self, SloError> {
         let conditions = text.split(',').map(|part| condition(part.trim(), runs)).collect::<Result<Vec<_>, _>>()?;
         let mut slo = Self { conditions, text: text.to_owned(), ..Self::without_limits() };
         let implied = Limit::implied_by(&slo.limits()).into_iter();
-        slo.conditions.extend(implied.map(|limit| Condition { limit, name: limit.figure.name }));
+        slo.conditions.extend(implied.map(|limit| Condition { limit, name: limit.metric.name }));
         Ok(slo)
     }
 
@@ -95,7 +95,7 @@ impl Slo {
     /// Returns true if a run holds the SLO apart from limits that a lower rate does not help to keep.
     pub(super) fn allows_rate_of(&self, seen: &Observation) -> bool {
         let mut others = self.clone();
-        others.conditions.retain(|condition| !condition.limit.figure.is_counted());
+        others.conditions.retain(|condition| !condition.limit.metric.is_counted());
         others.verdict(seen) == SloVerdict::Held
     }
 
@@ -132,8 +132,8 @@ impl Slo {
     /// Returns the highest percentile among the conditions, and the commands that a run needs for one to lie beyond it.
     pub(super) fn fewest_commands(&self) -> Option<(&'static str, f64)> {
         let (name, quantile) = self
-            .figures()
-            .filter_map(|figure| Some((figure.name, figure.quantile()?)))
+            .metrics()
+            .filter_map(|metric| Some((metric.name, metric.quantile()?)))
             .max_by(|a, b| a.1.total_cmp(&b.1))?;
         Some((name, (1.0 / (1.0 - quantile)).round()))
     }
@@ -149,11 +149,11 @@ impl Slo {
 
     /// Describes the confidence bounds that a run has, such as `reached-all is at least 99.91 %, by 614,400 trials`.
     pub(super) fn proof(&self, seen: &Observation) -> Option<String> {
-        let trials = thousands(*seen.figures.get(PROOF_TRIALS)?);
+        let trials = thousands(*seen.metrics.get(PROOF_TRIALS)?);
         let bounds = self.conditions.iter().filter_map(|condition| {
-            let figure = condition.limit.figure;
-            let side = if figure.more_is_better { "least" } else { "most" };
-            Some(format!("{} is at {side} {}", figure.name, figure.text(condition.bound(seen)?)))
+            let metric = condition.limit.metric;
+            let side = if metric.more_is_better { "least" } else { "most" };
+            Some(format!("{} is at {side} {}", metric.name, metric.text(condition.bound(seen)?)))
         });
         Some(format!("{}, by {trials} trials", joined(&bounds.collect::<Vec<_>>(), "and")))
     }
@@ -161,28 +161,28 @@ impl Slo {
     /// Returns whether a run meets the SLO by its values, but not by their confidence bounds.
     pub(super) fn is_unproven_by(&self, seen: &Observation) -> bool {
         let mut values = seen.clone();
-        values.figures.retain(|name, _| !name.starts_with(BOUND));
+        values.metrics.retain(|name, _| !name.starts_with(BOUND));
         self.verdict(&values) == SloVerdict::Held && self.verdict(seen) != SloVerdict::Held
     }
 
-    pub(super) fn figures(&self) -> impl Iterator<Item = Figure> {
-        self.conditions.iter().map(|condition| condition.limit.figure)
+    pub(super) fn metrics(&self) -> impl Iterator<Item = Metric> {
+        self.conditions.iter().map(|condition| condition.limit.metric)
     }
 
     pub(super) fn names(&self, name: &str) -> bool {
         self.conditions.iter().any(|condition| condition.name == name)
     }
 
-    /// Names a figure of the conditions that none of these runs has.
+    /// Names a metric of the conditions that none of these runs has.
     pub(super) fn never_measured(&self, runs: &[&Observation]) -> Option<String> {
-        let is_absent = |condition: &&Condition| !runs.iter().any(|seen| seen.figures.contains_key(condition.name));
+        let is_absent = |condition: &&Condition| !runs.iter().any(|seen| seen.metrics.contains_key(condition.name));
         self.conditions
             .iter()
             .find(is_absent)
-            .map(|condition| format!("no run has {}", condition.limit.figure.as_absent()))
+            .map(|condition| format!("no run has {}", condition.limit.metric.as_absent()))
     }
 
-    /// Refuses a config that cannot have one of the figures.
+    /// Refuses a config that cannot have one of the metrics.
     pub(super) fn check(&self, spec: &Spec) -> Result<(), String> {
         self.conditions.iter().try_for_each(|condition| condition.limit.check(spec))
     }
@@ -190,7 +190,7 @@ impl Slo {
     /// Returns the number of lost commands that a condition on errors or on availability decides on.
     fn judged_errors(&self, seen: &Observation) -> u64 {
         let judges = self.conditions.iter().any(|condition| [ERRORS, "availability"].contains(&condition.name));
-        seen.figures.get(ERRORS).filter(|_| judges).map_or(0, |&errors| errors as u64)
+        seen.metrics.get(ERRORS).filter(|_| judges).map_or(0, |&errors| errors as u64)
     }
 
     /// Returns the ratio by which the worst condition is missed: 2 at twice its limit, and at most 1 if all hold.
@@ -207,35 +207,35 @@ impl fmt::Display for Slo {
 
 impl Condition {
     fn holds(&self, seen: &Observation) -> bool {
-        seen.figures.get(self.name).is_some_and(|&value| self.limit.admits(self.bound(seen).unwrap_or(value)))
+        seen.metrics.get(self.name).is_some_and(|&value| self.limit.admits(self.bound(seen).unwrap_or(value)))
     }
 
     fn bound(&self, seen: &Observation) -> Option<f64> {
-        seen.figures.get(&format!("{BOUND}{}", self.name)).copied()
+        seen.metrics.get(&format!("{BOUND}{}", self.name)).copied()
     }
 
     fn excess(&self, seen: &Observation) -> f64 {
-        let Some(&value) = seen.figures.get(self.name) else { return f64::INFINITY };
+        let Some(&value) = seen.metrics.get(self.name) else { return f64::INFINITY };
         let [more, less] =
-            if self.limit.figure.more_is_better { [self.limit.value, value] } else { [value, self.limit.value] };
+            if self.limit.metric.more_is_better { [self.limit.value, value] } else { [value, self.limit.value] };
         more / less.max(f64::MIN_POSITIVE)
     }
 
     /// Describes the value that missed the condition.
     fn found(&self, seen: &Observation) -> String {
-        match seen.figures.get(self.name) {
+        match seen.metrics.get(self.name) {
             Some(&value) if self.limit.admits(value) => format!(
                 "{} is too close to its limit for {} trials to decide",
                 self.name,
-                thousands(seen.figure(PROOF_TRIALS))
+                thousands(seen.metric(PROOF_TRIALS))
             ),
             Some(&value) => {
-                let has_lasted = seen.figures.contains_key(&format!("{FAILED}{ENDLESS}"));
-                let bound = if has_lasted && self.limit.figure == Figure::known("downtime") { "at least " } else { "" };
+                let has_lasted = seen.metrics.contains_key(&format!("{FAILED}{ENDLESS}"));
+                let bound = if has_lasted && self.limit.metric == Metric::known("downtime") { "at least " } else { "" };
                 format!(
                     "{} {bound}{}",
-                    Figure::named(self.name).map_or(self.name, Figure::label),
-                    self.limit.figure.text(value)
+                    Metric::named(self.name).map_or(self.name, Metric::label),
+                    self.limit.metric.text(value)
                 )
             }
             None => format!("no {}", self.name),
@@ -245,7 +245,7 @@ impl Condition {
 
 /// Describes a warning for which a run keeps no limit.
 pub(super) fn failure(seen: &Observation) -> Option<String> {
-    let kind = seen.figures.keys().find_map(|name| named(name.strip_prefix(FAILED)?))?;
+    let kind = seen.metrics.keys().find_map(|name| named(name.strip_prefix(FAILED)?))?;
     if kind.code == DEPOSED {
         return Some("a leader was deposed without a fault; a condition on elections would allow that".into());
     }
@@ -259,10 +259,10 @@ fn condition(text: &str, runs: RunKind) -> Result<Condition, SloError> {
         RunKind::Trials => "rounds-p99<12,residue<1e-4",
     };
     let own = |name: &str| OWN_NAMES.into_iter().find(|(own, _)| *own == name);
-    let named = |name: &str| Figure::named(own(name).map_or(name, |(_, figure)| figure));
+    let named = |name: &str| Metric::named(own(name).map_or(name, |(_, metric)| metric));
     let limit = Limit::parse(text, example, named).map_err(SloError)?;
-    let name = own(text.split(['<', '>']).next().unwrap_or_default().trim()).map_or(limit.figure.name, |(own, _)| own);
-    let fitting = if COMMANDS.has(limit.figure) { RunKind::Commands } else { RunKind::Trials };
+    let name = own(text.split(['<', '>']).next().unwrap_or_default().trim()).map_or(limit.metric.name, |(own, _)| own);
+    let fitting = if COMMANDS.has(limit.metric) { RunKind::Commands } else { RunKind::Trials };
     if fitting != runs {
         return Err(SloError(format!("`{name}` needs the goal {}, not {}", fitting.usual_goal(), runs.usual_goal())));
     }
@@ -273,9 +273,9 @@ fn condition(text: &str, runs: RunKind) -> Result<Condition, SloError> {
 mod tests {
     use super::*;
 
-    fn seen(figures: &[(&str, f64)]) -> Observation {
-        let figures = figures.iter().map(|&(name, value)| (name.to_owned(), value)).collect();
-        Observation { figures, ..Observation::default() }
+    fn seen(metrics: &[(&str, f64)]) -> Observation {
+        let metrics = metrics.iter().map(|&(name, value)| (name.to_owned(), value)).collect();
+        Observation { metrics, ..Observation::default() }
     }
 
     fn refused(text: &str, runs: RunKind, says: &str) {

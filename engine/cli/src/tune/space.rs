@@ -6,8 +6,8 @@ use std::time::Duration;
 use quorumbench_analysis::conditions::Conditions;
 use quorumbench_analysis::limits::check_needs;
 use quorumbench_analysis::lists::grouped;
-use quorumbench_config::spec::figures::{Figure, RESULT_KINDS, ResultKind, Scale, TradeOff, less};
 use quorumbench_config::spec::keys::{CLIENTS, COMMANDS, RATE, WINDOW};
+use quorumbench_config::spec::metrics::{Metric, RESULT_KINDS, ResultKind, Scale, TradeOff, less};
 use quorumbench_config::spec::{
     Arrival, FaultName, Key, Kind, Point, Spec, SpecError, Value, duration_text, protocols_with_trials,
 };
@@ -55,7 +55,7 @@ const LINGER: &str = "batch.linger";
 const DRIVEN: [&str; 3] = ["arrival", "rate", "outstanding"];
 
 impl Space {
-    /// Fails with a message for the user if the config is invalid, or cannot be tuned. `second` names the figure to
+    /// Fails with a message for the user if the config is invalid, or cannot be tuned. `second` names the metric to
     /// weigh against the goal, in place of the one that the config implies.
     pub(super) fn new(
         text: &str,
@@ -78,7 +78,7 @@ impl Space {
         }
         check(&spec, &tuned, overrides, goal)?;
         let second = match (second, trade_off) {
-            (None, Some(trade_off)) => second_figure(trade_off, &spec, &tuned, goal)?,
+            (None, Some(trade_off)) => second_metric(trade_off, &spec, &tuned, goal)?,
             _ => second,
         };
         let objective = Objective { goal, rate: own_rate(&spec, goal)?, second };
@@ -314,8 +314,8 @@ impl Space {
         all
     }
 
-    /// Returns the figure that the search optimises, and the delay that it weighs against that.
-    pub(super) fn figures(&self) -> [Figure; 2] {
+    /// Returns the metric that the search optimises, and the delay that it weighs against that.
+    pub(super) fn metrics(&self) -> [Metric; 2] {
         let kind = kind_of(&self.spec);
         let second = match self.objective.second_name() {
             "rounds_mean" => kind.delay,
@@ -323,11 +323,11 @@ impl Space {
             name => name,
         };
         let first = match self.objective.goal {
-            Goal::MaxThroughput | Goal::MinTraffic => Figure::known(kind.goal),
-            Goal::Metric(figure) => figure,
+            Goal::MaxThroughput | Goal::MinTraffic => Metric::known(kind.goal),
+            Goal::Metric(metric) => metric,
             Goal::Key(key) => less(key.coordinate, "", Scale::Number, key.doc),
         };
-        [first, Figure::known(second)]
+        [first, Metric::known(second)]
     }
 
     /// Returns the conditions that all candidates share.
@@ -344,36 +344,36 @@ impl Space {
 const MIN_REPETITIONS: usize = 5;
 
 /// Returns the cost that a search lowers in place of one that a slower spread would lower too.
-pub(super) fn fair_cost(figure: Figure, spec: &Spec) -> Option<Figure> {
+pub(super) fn fair_cost(metric: Metric, spec: &Spec) -> Option<Metric> {
     let trade_off =
-        kind_of(spec).trade_off.as_ref().filter(|trade_off| trade_off.cost_while_spreading == figure.name)?;
-    Some(Figure::known(trade_off.cost))
+        kind_of(spec).trade_off.as_ref().filter(|trade_off| trade_off.cost_while_spreading == metric.name)?;
+    Some(Metric::known(trade_off.cost))
 }
 
 pub(super) fn kind_of(spec: &Spec) -> &'static ResultKind {
     RESULT_KINDS.iter().find(|kind| spec.has(kind.tables[0].needs)).expect("a point has results")
 }
 
-/// Returns the figure that a search weighs against its goal, in place of traffic or rounds. Refuses to lower rounds whose length
+/// Returns the metric that a search weighs against its goal, in place of traffic or rounds. Refuses to lower rounds whose length
 /// differs between the candidates.
-fn second_figure(
+fn second_metric(
     trade_off: &TradeOff,
     spec: &Spec,
     tuned: &[&Key],
     goal: Goal,
 ) -> Result<Option<&'static str>, String> {
-    let lengths_differ = |figure: Figure| {
-        let Some(axis) = figure.unit_axis else { return false };
+    let lengths_differ = |metric: Metric| {
+        let Some(axis) = metric.unit_axis else { return false };
         let having = spec.points().iter().filter(|point| point.axes().contains_key(axis)).count();
         tuned.iter().any(|key| key.coordinate == axis) || (1..spec.points().len()).contains(&having)
     };
     match goal {
-        Goal::Metric(figure) if lengths_differ(figure) => {
+        Goal::Metric(metric) if lengths_differ(metric) => {
             Err(format!("the goal {goal} would compare rounds of different lengths: use min-{}", trade_off.time))
         }
-        Goal::Metric(figure) if figure.scale == Scale::Time => Ok(Some(trade_off.cost)),
-        Goal::Metric(figure) if figure.scale == Scale::Bytes => Ok(Some(trade_off.time)),
-        _ => Ok(lengths_differ(Figure::known(kind_of(spec).delay)).then_some(trade_off.time)),
+        Goal::Metric(metric) if metric.scale == Scale::Time => Ok(Some(trade_off.cost)),
+        Goal::Metric(metric) if metric.scale == Scale::Bytes => Ok(Some(trade_off.time)),
+        _ => Ok(lengths_differ(Metric::known(kind_of(spec).delay)).then_some(trade_off.time)),
     }
 }
 
@@ -450,8 +450,8 @@ fn own_rate(spec: &Spec, goal: Goal) -> Result<Option<f64>, String> {
              or min-shed"
         ));
     }
-    if let Goal::Metric(figure) = goal {
-        check_needs(figure, spec)?;
+    if let Goal::Metric(metric) = goal {
+        check_needs(metric, spec)?;
     }
     if !goal.is_lowered() || goal.runs(spec) == RunKind::Trials {
         return Ok(None);

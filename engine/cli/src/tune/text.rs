@@ -6,7 +6,7 @@ use std::path::Path;
 use quorumbench_analysis::lines::for_terminal;
 use quorumbench_analysis::lists::grouped;
 use quorumbench_analysis::report::cli::report_in;
-use quorumbench_config::spec::figures::{Figure, Scale};
+use quorumbench_config::spec::metrics::{Metric, Scale};
 use quorumbench_config::text::terminal::{self, Column, width, wrap};
 use quorumbench_config::text::{digits, thousands};
 
@@ -51,17 +51,17 @@ pub(super) fn plan(space: &Space, plan: &Plan) -> String {
 
 /// Describes the outcome of a search.
 pub(super) fn outcome(outcome: &TuneOutcome, remarks: &Remarks, space: &Space, plan: &Plan, dir: &Path) -> String {
-    let figures = &space.figures();
+    let metrics = &space.metrics();
     let mut text = String::new();
-    let finalists = contenders(outcome, figures, plan);
+    let finalists = contenders(outcome, metrics, plan);
     if !finalists.is_empty() {
         let _ = writeln!(text, "\nThe finalists, in turn, {} runs each:\n{finalists}", plan.repetitions);
     }
     if !outcome.front.is_empty() && !space.axes.is_empty() {
-        let [goal, delay] = figures.map(Figure::label);
+        let [goal, delay] = metrics.map(Metric::label);
         let heading =
             wrap(&format!("The Pareto front: no other run was better in both {goal} and {delay}:"), width(), "");
-        let _ = writeln!(text, "\n{heading}\n{}", front(outcome, figures, plan));
+        let _ = writeln!(text, "\n{heading}\n{}", front(outcome, metrics, plan));
     }
     text.push('\n');
     text += &for_terminal(&findings::lines(outcome, remarks, space, plan), width(), false);
@@ -74,12 +74,12 @@ pub(super) fn outcome(outcome: &TuneOutcome, remarks: &Remarks, space: &Space, p
 }
 
 /// Formats a value. Plain numbers keep five digits, because finalists differ little.
-pub(super) fn value_text(figure: Figure, value: f64) -> String {
-    match figure.scale {
+pub(super) fn value_text(metric: Metric, value: f64) -> String {
+    match metric.scale {
         Scale::Number if value.fract() == 0.0 => thousands(value),
         Scale::Number if value.is_finite() => digits(value),
-        Scale::Bytes => figure.text(value),
-        _ => figure.short_text(value),
+        Scale::Bytes => metric.text(value),
+        _ => metric.short_text(value),
     }
 }
 
@@ -94,8 +94,8 @@ pub(super) const VERSUS_TITLE: &str = "to the current";
 fn table(heads: &[(&str, u8)], mut rows: Vec<Vec<String>>) -> String {
     let columns = |rows: &[Vec<String>]| -> Vec<Column> {
         let column = |(index, &(head, rank)): (usize, &(&str, u8))| Column {
-            is_figure: !["settings", "verdict"].contains(&head),
-            ..Column::figures(head, rank, rows.iter().map(|row| row.get(index).cloned().unwrap_or_default()))
+            is_metric: !["settings", "verdict"].contains(&head),
+            ..Column::numbers(head, rank, rows.iter().map(|row| row.get(index).cloned().unwrap_or_default()))
         };
         heads.iter().enumerate().map(column).filter(|column| !column.is_empty()).collect()
     };
@@ -109,8 +109,8 @@ fn table(heads: &[(&str, u8)], mut rows: Vec<Vec<String>>) -> String {
     legend + &terminal::table(columns(&rows), width())
 }
 
-fn contenders(outcome: &TuneOutcome, figures: &[Figure; 2], plan: &Plan) -> String {
-    let [value, delay] = &figures.map(Figure::title);
+fn contenders(outcome: &TuneOutcome, metrics: &[Metric; 2], plan: &Plan) -> String {
+    let [value, delay] = &metrics.map(Metric::title);
     let mut rows = Vec::new();
     for each in &outcome.contenders {
         let who = if each.is_default { " (current)" } else { "" };
@@ -120,7 +120,7 @@ fn contenders(outcome: &TuneOutcome, figures: &[Figure; 2], plan: &Plan) -> Stri
         }
         for (index, level) in each.levels.iter().enumerate() {
             let name = if index == 0 { name.clone() } else { String::new() };
-            rows.push([name].into_iter().chain(level_cells(level, figures)).chain(versus_cells(each, index)).collect());
+            rows.push([name].into_iter().chain(level_cells(level, metrics)).chain(versus_cells(each, index)).collect());
         }
     }
     table(
@@ -137,7 +137,7 @@ fn contenders(outcome: &TuneOutcome, figures: &[Figure; 2], plan: &Plan) -> Stri
     )
 }
 
-fn level_cells(level: &LoadLevel, &[goal, delay]: &[Figure; 2]) -> [String; 4] {
+fn level_cells(level: &LoadLevel, &[goal, delay]: &[Metric; 2]) -> [String; 4] {
     let value = quorumbench_analysis::compare::statistics::median(&level.values);
     [
         level.rate.map(thousands).unwrap_or_default(),
@@ -161,13 +161,13 @@ pub(super) fn versus_cells(contender: &Contender, level: usize) -> [String; 2] {
     }
 }
 
-fn front(outcome: &TuneOutcome, figures: &[Figure; 2], plan: &Plan) -> String {
-    let [value, delay] = &figures.map(Figure::title);
+fn front(outcome: &TuneOutcome, metrics: &[Metric; 2], plan: &Plan) -> String {
+    let [value, delay] = &metrics.map(Metric::title);
     let row = |Tradeoff { settings, value, delay, runs, held }: &Tradeoff| {
         vec![
             settings.text(),
-            value_text(figures[0], *value),
-            value_text(figures[1], *delay),
+            value_text(metrics[0], *value),
+            value_text(metrics[1], *delay),
             format!("{held} of {runs}"),
         ]
     };

@@ -121,7 +121,8 @@ pub struct Observation {
     pub throughput: f64,
     /// Figures that an SLO can name, by metric; times are in nanoseconds. `failed:CODE` is a warning that keeps no limit, and
     /// `bound:METRIC` the confidence bound by which a share is judged.
-    pub figures: BTreeMap<String, f64>,
+    #[serde(rename = "figures")]
+    pub metrics: BTreeMap<String, f64>,
     /// Set if less than 99 % of the offered load was answered, by more than chance explains.
     pub overloaded: bool,
     /// Commands that were never answered, or not even sent.
@@ -133,12 +134,12 @@ pub struct Observation {
 impl Observation {
     /// Creates the result of a run with commands, without losses or generator limits.
     pub fn of_commands(throughput: f64, p99_ns: f64, overloaded: bool) -> Self {
-        Self { throughput, figures: [("p99".to_owned(), p99_ns)].into(), overloaded, ..Self::default() }
+        Self { throughput, metrics: [("p99".to_owned(), p99_ns)].into(), overloaded, ..Self::default() }
     }
 
     /// Returns a figure, or infinity if it is missing, so that no SLO about it holds.
-    pub fn figure(&self, metric: &str) -> f64 {
-        self.figures.get(metric).copied().unwrap_or(f64::INFINITY)
+    pub fn metric(&self, metric: &str) -> f64 {
+        self.metrics.get(metric).copied().unwrap_or(f64::INFINITY)
     }
 }
 

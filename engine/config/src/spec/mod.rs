@@ -54,8 +54,8 @@
 pub mod checks;
 pub mod derived;
 mod faults;
-pub mod figures;
 pub mod keys;
+pub mod metrics;
 pub mod parsing;
 pub mod settings;
 
@@ -87,7 +87,7 @@ pub use parsing::error::SpecError;
 pub use parsing::error::{Complaint, Source, nearest};
 pub use parsing::expand::{CONFLICTS, NOTES};
 pub use parsing::overrides::is_settable;
-pub use parsing::question::{MAX_FIGURES, Question, figure_help, is_of_question, without_question};
+pub use parsing::question::{MAX_METRICS, Question, is_of_question, metric_help, without_question};
 pub use parsing::stored_description::stored_description;
 use parsing::tables::{List, Row};
 pub use quorumbench_node::settings::units::{duration_ns, duration_text, size_bytes, size_text};
@@ -110,7 +110,7 @@ pub use settings::regions::Regions;
 
 pub use crate::fault_kinds::{Fault, FaultKind, FaultName, Nodes, Target};
 use crate::sorting::InsertAll;
-use crate::spec::figures::Needs;
+use crate::spec::metrics::Needs;
 use crate::text::files::MAX_CONFIG;
 use crate::text::json_text;
 
@@ -409,7 +409,7 @@ impl Spec {
             root.insert(keys::TUNE.name.into(), self.tuned().iter().map(|key| key.full()).collect());
         }
         let sections = keys::sections().into_iter().map(|section| (section, table(section)));
-        let sections = sections.chain([(keys::FIGURES.section, self.question.table())]);
+        let sections = sections.chain([(keys::METRICS.section, self.question.table())]);
         root.extend(sections.filter(|(_, keys)| !keys.is_empty()).map(|(name, keys)| (name.to_owned(), keys.into())));
         let lists = self.lists().into_iter().filter(|(_, rows)| !rows.is_empty());
         root.extend(lists.map(|(list, rows)| (list.name.to_owned(), rows.iter().map(Row::table).collect())));
@@ -445,7 +445,7 @@ impl Spec {
             }
         }
         let question = self.question.table();
-        lines.extend((!question.is_empty()).then(|| format!("\n[{}]", keys::FIGURES.section)));
+        lines.extend((!question.is_empty()).then(|| format!("\n[{}]", keys::METRICS.section)));
         lines.extend(question.iter().map(|(key, list)| format!("{key} = {list}")));
         for (list, row) in self.lists().into_iter().flat_map(|(list, rows)| rows.iter().map(move |row| (list, row))) {
             lines.push(format!("\n[[{}]]", list.name));

@@ -227,7 +227,7 @@ mod tests {
     }
 
     #[test]
-    fn figures_are_readable() {
+    fn metrics_are_readable() {
         let times: Vec<_> = [0.0, 72.4, 999.4, 999.6, 1234.0, 45_678.0, 999_499.0, 1e6, 2.5e9].map(time_text).to_vec();
         assert_eq!(times, ["0 ns", "72 ns", "999 ns", "1.00 us", "1.23 us", "45.7 us", "999 us", "1.00 ms", "2.50 s"]);
         assert_eq!([0.0, 999.0, 1000.0, 12_345_678.4].map(thousands).to_vec(), ["0", "999", "1,000", "12,345,678"]);

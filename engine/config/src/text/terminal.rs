@@ -55,7 +55,7 @@ pub struct Column {
     pub title: String,
     pub cells: Vec<String>,
     /// Aligns the column to the right, as is usual for figures.
-    pub is_figure: bool,
+    pub is_metric: bool,
     /// Order in which columns are dropped when space is short: the highest rank first, and never rank 0.
     pub rank: u8,
 }
@@ -63,11 +63,11 @@ pub struct Column {
 impl Column {
     /// Creates a column that names the rows, and is never dropped.
     pub fn names(title: &str, cells: impl IntoIterator<Item = String>) -> Self {
-        Self { is_figure: false, ..Self::figures(title, 0, cells) }
+        Self { is_metric: false, ..Self::numbers(title, 0, cells) }
     }
 
-    pub fn figures(title: &str, rank: u8, cells: impl IntoIterator<Item = String>) -> Self {
-        Self { title: title.to_owned(), cells: cells.into_iter().collect(), is_figure: true, rank }
+    pub fn numbers(title: &str, rank: u8, cells: impl IntoIterator<Item = String>) -> Self {
+        Self { title: title.to_owned(), cells: cells.into_iter().collect(), is_metric: true, rank }
     }
 
     /// Returns whether every cell is empty.
@@ -79,7 +79,7 @@ impl Column {
     fn min_width(&self) -> usize {
         let title = self.folded_to(0);
         let cells: Vec<String> = self.cells.iter().map(|cell| visible(cell)).collect();
-        let pieces = cells.iter().flat_map(|cell| cell.split(|c| c == ' ' && !self.is_figure));
+        let pieces = cells.iter().flat_map(|cell| cell.split(|c| c == ' ' && !self.is_metric));
         pieces.chain(title.lines()).map(|piece| piece.chars().count()).max().unwrap_or_default() + 1
     }
 
@@ -118,9 +118,9 @@ pub fn fitted(mut columns: Vec<Column>, width: usize) -> (String, Vec<usize>) {
         let ranked = columns.iter().enumerate().filter(|(_, column)| column.rank > 0);
         let last = ranked.max_by_key(|(at, column)| (column.rank, *at)).map(|(at, _)| at);
         // Names can become headings, but figures need their columns.
-        let figures = || columns.iter().enumerate().filter(|(_, column)| column.is_figure);
-        let lack_room = figures().map(|(_, column)| column.min_width()).sum::<usize>() > width;
-        let last = last.or_else(|| figures().skip(1).last().filter(|_| lack_room).map(|(at, _)| at));
+        let metrics = || columns.iter().enumerate().filter(|(_, column)| column.is_metric);
+        let lack_room = metrics().map(|(_, column)| column.min_width()).sum::<usize>() > width;
+        let last = last.or_else(|| metrics().skip(1).last().filter(|_| lack_room).map(|(at, _)| at));
         let fits = width_of(&table) <= width;
         let Some(last) = last.filter(|_| !fits) else {
             let mut tables = [drawn(&columns, Column::whole_title), table].into_iter();
@@ -152,7 +152,7 @@ fn width_of(table: &Table) -> usize {
 /// Draws a table that is too wide although no column may be dropped. Columns get a single space between them, and titles and
 /// texts are wrapped between words. If that is not enough, the first names become headings above their rows.
 fn squeezed(columns: &[Column], width: usize) -> String {
-    let names = columns[..columns.len() - 1].iter().take_while(|column| !column.is_figure).count();
+    let names = columns[..columns.len() - 1].iter().take_while(|column| !column.is_metric).count();
     let fits_from = |&first: &usize| columns[first..].iter().map(Column::min_width).sum::<usize>() <= width;
     let (headings, columns) = columns.split_at((0..names).find(fits_from).unwrap_or(names));
     let draw = |rows: Range<usize>| {
@@ -196,7 +196,7 @@ fn drawn(columns: &[Column], title: fn(&Column) -> String) -> Table {
     let mut table = Table::new();
     table.load_style(STYLE);
     let cell = |column: &Column, text: &str| {
-        let alignment = if column.is_figure { CellAlignment::Right } else { CellAlignment::Left };
+        let alignment = if column.is_metric { CellAlignment::Right } else { CellAlignment::Left };
         Cell::new(text).set_alignment(alignment)
     };
     table.set_header(columns.iter().map(|column| cell(column, &title(column))).collect::<Vec<_>>());
@@ -243,7 +243,7 @@ mod tests {
     use super::*;
 
     fn column(title: &str, cell: &str, rank: u8) -> Column {
-        Column { title: title.into(), cells: vec![cell.into(); 2], is_figure: rank > 0, rank }
+        Column { title: title.into(), cells: vec![cell.into(); 2], is_metric: rank > 0, rank }
     }
 
     #[test]
@@ -270,7 +270,7 @@ mod tests {
         let columns = vec![
             column("avoid_back_propagation", "true", 0),
             column("transport", "tokio-tcp", 0),
-            Column { is_figure: true, ..column("last round", "14.5 \u{b1}4.9", 0) },
+            Column { is_metric: true, ..column("last round", "14.5 \u{b1}4.9", 0) },
         ];
         let title = table(columns.clone(), 40);
         assert!(title.contains(" avoid_") && title.contains(" propagation"), "{title}");
@@ -285,9 +285,9 @@ mod tests {
     #[test]
     fn no_width_breaks_a_name_or_a_number() {
         let names = [("commit_notice", "piggyback"), ("protocol", "multipaxos"), ("transport", "tokio-tcp")];
-        let figures = [("commands/s", "43,600,000 \u{b1}3 %"), ("p99", "1.00 ms")];
-        let figures = figures.map(|(title, cell)| Column { is_figure: true, ..column(title, cell, 0) });
-        let columns = [&names.map(|(title, cell)| column(title, cell, 0))[..], &figures].concat();
+        let metrics = [("commands/s", "43,600,000 \u{b1}3 %"), ("p99", "1.00 ms")];
+        let metrics = metrics.map(|(title, cell)| Column { is_metric: true, ..column(title, cell, 0) });
+        let columns = [&names.map(|(title, cell)| column(title, cell, 0))[..], &metrics].concat();
         for width in MIN_WIDTH..100 {
             let table = table(columns.clone(), width);
             assert!(columns.iter().all(|column| table.contains(&column.cells[0])), "{table}");

@@ -4,10 +4,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use quorumbench_config::spec::Point;
 use quorumbench_config::spec::checks::conflict::{Conflict, excluded};
-use quorumbench_config::spec::figures::Requirement;
-use quorumbench_config::spec::figures::Scale::Number;
-use quorumbench_config::spec::figures::{Figure, Needs, Table, less};
 use quorumbench_config::spec::keys::{BYZANTINE, GROUPS, MACHINE, PROTOCOL, REPLICAS};
+use quorumbench_config::spec::metrics::Requirement;
+use quorumbench_config::spec::metrics::Scale::Number;
+use quorumbench_config::spec::metrics::{Metric, Needs, Table, less};
 use quorumbench_config::spec::settings::byzantine::ByzantineName;
 use quorumbench_config::text::share_text;
 use quorumbench_harness::check::witness::{Trace, WitnessViolation};
@@ -28,7 +28,7 @@ pub static FAMILY: Family = Family {
         title: "Agreement of the honest replicas",
         legend: &[],
         needs: Needs::Own(&HAS_TWINS),
-        figures: FIGURES,
+        metrics: METRICS,
     }],
     title: "Byzantine replicas",
     warning_kinds: WARNING_KINDS,
@@ -39,7 +39,7 @@ pub static FAMILY: Family = Family {
 const HAS_TWINS: Requirement =
     Requirement { text: "cluster.byzantine \"twins\"", is_met: |point| point.byzantine() == ByzantineName::Twins };
 
-const FIGURES: &[Figure] = &[
+const METRICS: &[Metric] = &[
     less("disagreements", "/agreement/disagreements", Number, "slots in which honest replicas disagree")
         .rank(0)
         .summed()
@@ -52,7 +52,7 @@ const WARNING_KINDS: &[WarningKind] = &[
     loss_or_violation(&["disagreements"], Some("/agreement/slots"), "violated agreement").even_if_shared().breaks_safety(),
     found("unpromised", Source::Line(unpromised))
         .marks(WarningSeverity::Failing, "agreement not guaranteed")
-        .reaches(|_, figure| figure.name == "disagreements"),
+        .reaches(|_, metric| metric.name == "disagreements"),
 ];
 
 /// A comparison of what the honest replicas applied in the whole run, beside twins.

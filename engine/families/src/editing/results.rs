@@ -1,8 +1,8 @@
-//! The part of a result line that editing has, its figures, and the check of each replica's text.
+//! The part of a result line that editing has, its metrics, and the check of each replica's text.
 
-use quorumbench_config::spec::figures::Requirement;
-use quorumbench_config::spec::figures::Scale::{Bytes, Number, Time};
-use quorumbench_config::spec::figures::{Figure, Needs, Table, less};
+use quorumbench_config::spec::metrics::Requirement;
+use quorumbench_config::spec::metrics::Scale::{Bytes, Number, Time};
+use quorumbench_config::spec::metrics::{Metric, Needs, Table, less};
 use quorumbench_config::spec::{MachineName, Point};
 use quorumbench_harness::check::witness::WitnessViolation;
 use quorumbench_harness::cluster::Measured;
@@ -25,12 +25,12 @@ pub(super) const TABLES: &[Table] = &[Table {
     title: "Updates and merges of the editor",
     legend: &[],
     needs: Needs::Own(&HAS_TEXT),
-    figures: FIGURES,
+    metrics: METRICS,
 }];
 
 const HAS_TEXT: Requirement = Requirement { text: "cluster.machine \"text\"", is_met: is_editing };
 
-const FIGURES: &[Figure] = &[
+const METRICS: &[Metric] = &[
     less("update-bytes", "/text/update_bytes", Bytes, "mean size of the update for one edit").rank(0).compared(),
     less("longest-merge", "/text/longest_merge_ns", Time, "longest time to merge the updates that arrived together")
         .rank(0),

@@ -1,8 +1,8 @@
 //! Quorums: W of N replicas take a write, and R answer a read.
 
 mod coordinator;
-mod figures;
 mod keys;
+mod metrics;
 mod results;
 mod sample;
 #[cfg(test)]
@@ -20,7 +20,7 @@ pub static FAMILY: Family = Family {
     configs: &[("quorums", configs!("quorums"))],
     coordination: coordinator::of_point,
     parts: &[results::PART],
-    tables: figures::TABLES,
+    tables: metrics::TABLES,
     title: "Quorums",
     warning_kinds: results::WARNING_KINDS,
     main: &["stale-reads", "p50", "p99"],

@@ -2,8 +2,8 @@
 
 mod conflicts;
 pub mod crdt;
-mod figures;
 mod keys;
+mod metrics;
 mod name;
 pub mod results;
 mod run;
@@ -16,7 +16,7 @@ use quorumbench_harness::family::Family;
 
 pub static FAMILY: Family = Family {
     protocols: &[&name::CRDT, &name::DATABASE, &name::CRDT_STORE, &name::GOSSIP_STORE],
-    results: &[&figures::CONVERGENCES],
+    results: &[&metrics::CONVERGENCES],
     warning_kinds: warnings::WARNING_KINDS,
     keys: keys::ROWS,
     conflict: conflicts::conflict,

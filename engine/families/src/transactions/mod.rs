@@ -3,8 +3,8 @@
 pub mod check;
 mod client;
 mod conflicts;
-mod figures;
 mod keys;
+mod metrics;
 pub mod results;
 pub mod settings;
 mod settlement;
@@ -15,7 +15,7 @@ use quorumbench_config::bundled::configs;
 use quorumbench_harness::family::Family;
 
 pub static FAMILY: Family = Family {
-    tables: figures::TABLES,
+    tables: metrics::TABLES,
     title: "Transactions",
     keys: keys::ROWS,
     conflict: conflicts::conflict,

@@ -4,9 +4,9 @@ mod broadcast;
 mod conflicts;
 mod duration;
 pub mod epidemic;
-mod figures;
 pub mod hosts;
 pub mod keys;
+mod metrics;
 mod name;
 mod notes;
 pub mod population;
@@ -25,9 +25,9 @@ use crate::trials::hosts::serve;
 
 pub static FAMILY: Family = Family {
     protocols: &[&name::GOSSIP],
-    results: &[&figures::EPIDEMICS],
+    results: &[&metrics::EPIDEMICS],
     parts: &[stream::PART],
-    tables: figures::STREAM_TABLES,
+    tables: metrics::STREAM_TABLES,
     title: "Stream of gossip",
     run_notes: notes::notes,
     warning_kinds: warnings::WARNING_KINDS,

@@ -1,12 +1,12 @@
 //! Notes before a run of gossip, about settings whose results are easy to misread.
 
-use quorumbench_config::spec::figures::TradeOff;
 use quorumbench_config::spec::keys::LOSS;
+use quorumbench_config::spec::metrics::TradeOff;
 use quorumbench_config::spec::{Point, Spec};
 use quorumbench_node::virtual_time::nics::PACKET_BYTES;
 
 use super::duration;
-use super::figures::TRADE_OFF;
+use super::metrics::TRADE_OFF;
 use super::settings::Gossip;
 
 pub(super) fn notes(spec: &Spec) -> Vec<String> {

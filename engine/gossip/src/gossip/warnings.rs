@@ -1,7 +1,7 @@
 //! Warnings of epidemics, which every answer names.
 
 use quorumbench_config::spec::Point;
-use quorumbench_config::spec::figures::Figure;
+use quorumbench_config::spec::metrics::Metric;
 use quorumbench_config::text::{bytes_text, share_text};
 use quorumbench_harness::diagnosis::doubts::{
     Found, Source, WarningKind, WarningSeverity, found, loss_or_violation, warning,
@@ -58,7 +58,7 @@ pub(super) const WARNING_KINDS: &[WarningKind] = &[
 /// The share of messages on the transport below which those in memory decide the time of eager push.
 const MIN_TRAVELLED: f64 = 0.9;
 
-/// The figures that say how many nodes an update must reach.
+/// The metrics that say how many nodes an update must reach.
 #[rustfmt::skip]
 const REACH: &[&str] = &[
     "residue", "residue-max", "coverage", "reached-all", "others-residue", "newcomers-told", "time-to-half", "time-to-95", "time-to-99",
@@ -101,6 +101,6 @@ fn missed_by_stream(line: &Json) -> Option<Found> {
 }
 
 /// Returns true for a percentile that would be infinite if it counted the nodes that an update never reached.
-fn hides_missed_nodes(line: &Json, figure: Figure) -> bool {
-    figure.quantile().is_some_and(|quantile| line["stream"]["residue"].as_f64() > Some(1.0 - quantile))
+fn hides_missed_nodes(line: &Json, metric: Metric) -> bool {
+    metric.quantile().is_some_and(|quantile| line["stream"]["residue"].as_f64() > Some(1.0 - quantile))
 }

@@ -1,10 +1,10 @@
 //! SWIM: nodes crash, and the others find out.
 
 mod conflicts;
-mod figures;
 mod hosts;
 mod keys;
 mod member;
+mod metrics;
 mod name;
 mod nodes;
 pub mod observed;
@@ -25,7 +25,7 @@ use crate::trials::hosts::serve;
 
 pub static FAMILY: Family = Family {
     protocols: &[&name::SWIM],
-    results: &[&figures::DETECTIONS],
+    results: &[&metrics::DETECTIONS],
     warning_kinds: warnings::WARNING_KINDS,
     keys: keys::ROWS,
     conflict: conflicts::conflict,

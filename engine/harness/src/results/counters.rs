@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use quorumbench_config::spec::figures::counter_name;
+use quorumbench_config::spec::metrics::counter_name;
 use quorumbench_node::replica::node::Counts;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};

@@ -41,7 +41,7 @@ pub use point::{CommandCost, EventLine, FaultLine, Histograms, Leaders, Packets,
 pub(crate) use point_warning::CPU_QUOTA;
 pub use point_warning::SATURATED;
 pub use point_warning::{OVERLOADED, PointWarning};
-pub use quorumbench_config::spec::figures::POINT_SCHEMA;
+pub use quorumbench_config::spec::metrics::POINT_SCHEMA;
 pub use quorumbench_config::text::histograms::{decode_histogram, encode_histogram};
 pub(crate) use record::HostsLine;
 pub use record::{PointRecord, Steps};

@@ -5,7 +5,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use quorumbench_config::sorting::{InsertAll, SharedSort};
-use quorumbench_config::spec::figures::{POINT_SCHEMA, RESULT_KINDS};
+use quorumbench_config::spec::metrics::{POINT_SCHEMA, RESULT_KINDS};
 use quorumbench_config::spec::{Spec, ThreadsName};
 use quorumbench_config::text::files::{MAX_RECORD, decode, is_absent, open_regular};
 use quorumbench_config::text::{json_text, shortened};
@@ -72,7 +72,7 @@ impl StoredRun {
         for (index, mut line) in lines.into_iter().enumerate() {
             let at = |why| content(&points_path, index + 1, why);
             migrate::line(&mut line, &manifest);
-            check_figures(&line).map_err(at)?;
+            check_metrics(&line).map_err(at)?;
             points.entry(coordinates(&line).map_err(at)?).or_default().push(line);
         }
         // In a resumed run, repetitions that had failed at first are stored behind later ones.
@@ -236,29 +236,29 @@ pub fn may_be_run(folder: &Path) -> bool {
 /// Names of two interleaved builds, and of their folders.
 pub const SIDES: [&str; 2] = ["base", "new"];
 
-/// Refuses a line with an impossible figure: negative, or above [`MAX_FIGURE`].
-fn check_figures(line: &Json) -> Result<(), String> {
-    for pointer in FIGURES {
-        if let Some(figure) = line.pointer(pointer).and_then(damaged_figure) {
-            return Err(format!("a damaged result: {} has {figure}", &pointer[1..]));
+/// Refuses a line with an impossible figure: negative, or above [`MAX_METRIC`].
+fn check_metrics(line: &Json) -> Result<(), String> {
+    for pointer in METRICS {
+        if let Some(metric) = line.pointer(pointer).and_then(damaged_metric) {
+            return Err(format!("a damaged result: {} has {metric}", &pointer[1..]));
         }
     }
     Ok(())
 }
 
-fn damaged_figure(value: &Json) -> Option<&serde_json::Number> {
+fn damaged_metric(value: &Json) -> Option<&serde_json::Number> {
     match value {
         Json::Number(number) => {
-            let is_sound = number.as_f64().is_some_and(|figure| (0.0..=MAX_FIGURE).contains(&figure));
+            let is_sound = number.as_f64().is_some_and(|metric| (0.0..=MAX_METRIC).contains(&metric));
             (!is_sound).then_some(number)
         }
-        Json::Object(figures) => figures.values().find_map(damaged_figure),
+        Json::Object(metrics) => metrics.values().find_map(damaged_metric),
         _ => None,
     }
 }
 
 /// Figures that are compared between runs, as JSON pointers (RFC 6901).
-const FIGURES: [&str; 9] = [
+const METRICS: [&str; 9] = [
     "/completed_per_s",
     "/instructions",
     "/response_ns",
@@ -270,7 +270,7 @@ const FIGURES: [&str; 9] = [
     "/real/wire_bytes_per_node",
 ];
 /// Upper limit of any count or time: 30 years in nanoseconds.
-const MAX_FIGURE: f64 = 1e18;
+const MAX_METRIC: f64 = 1e18;
 
 /// Coordinate that separates measured from simulated figures, which never compare.
 pub const WORLD: &str = "world";
@@ -397,9 +397,9 @@ mod tests {
     #[test]
     fn figures_that_no_run_has_are_damage() {
         let sound = json!({"completed_per_s": 1e6, "response_ns": {"p99": 5, "p50": null}, "cost": null});
-        assert_eq!(check_figures(&sound), Ok(()));
+        assert_eq!(check_metrics(&sound), Ok(()));
         let below = json!({"completed_per_s": 1e6, "response_ns": {"p99": -5}});
-        assert_eq!(check_figures(&below), Err("a damaged result: response_ns has -5".into()));
-        assert!(check_figures(&json!({"completed_per_s": 1e300})).is_err());
+        assert_eq!(check_metrics(&below), Err("a damaged result: response_ns has -5".into()));
+        assert!(check_metrics(&json!({"completed_per_s": 1e300})).is_err());
     }
 }

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
-use quorumbench_config::spec::figures::Figure;
+use quorumbench_config::spec::metrics::Metric;
 use quorumbench_config::spec::{Durability, FirstLeader, Point, ProtocolName, Spec};
 use quorumbench_machines::host::disk::Disk;
 use quorumbench_machines::host::instructions::Instructions;
@@ -123,7 +123,7 @@ impl References {
 impl Figures {
     fn of(result: &PointRecord) -> Self {
         let (completed_per_s, times) = (result.completed_per_s, result.response_ns.if_any());
-        let doubtful = !warned(&[serde_json::json!(result)], Some(Figure::known("p50"))).is_empty();
+        let doubtful = !warned(&[serde_json::json!(result)], Some(Metric::known("p50"))).is_empty();
         Self { completed_per_s, times, doubtful }
     }
 

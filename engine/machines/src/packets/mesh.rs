@@ -124,10 +124,10 @@ mod tests {
     fn sent(namespace: &Namespace) -> Vec<(String, u64, u64)> {
         let table = in_namespace(namespace, || read_to_string("/proc/thread-self/net/dev"));
         let line = |line: &str| {
-            let (name, figures) = line.split_once(':')?;
-            let figures: Vec<u64> =
-                figures.split_whitespace().map(|figure| figure.parse().expect("a metric")).collect();
-            Some((name.trim().to_owned(), figures[8], figures[9]))
+            let (name, metrics) = line.split_once(':')?;
+            let metrics: Vec<u64> =
+                metrics.split_whitespace().map(|metric| metric.parse().expect("a metric")).collect();
+            Some((name.trim().to_owned(), metrics[8], metrics[9]))
         };
         table.lines().filter_map(line).collect()
     }

@@ -122,8 +122,8 @@ fn overrun(namespaces: &[Namespace]) -> io::Result<u64> {
 /// Adds up the drops on sending in `/proc/net/dev`. Each line has a device's name, eight figures on receiving, and eight on
 /// sending.
 fn dropped_on_sending(table: &str) -> u64 {
-    let figure = |line: &str| line.split_once(':')?.1.split_whitespace().nth(8 + 3)?.parse::<u64>().ok();
-    table.lines().filter_map(figure).sum()
+    let metric = |line: &str| line.split_once(':')?.1.split_whitespace().nth(8 + 3)?.parse::<u64>().ok();
+    table.lines().filter_map(metric).sum()
 }
 
 #[cfg(test)]

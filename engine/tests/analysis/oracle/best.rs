@@ -28,8 +28,8 @@ pub(super) fn check(findings: &Json, points: &Points, limit_ns: Option<f64>) -> 
 }
 
 fn are_stored(values: &Json, points: &Points) -> Result<(), Lie> {
-    let figure = text(&values["metric"]);
-    if ["max-throughput", "slo-rate"].contains(&figure.as_str())
+    let metric = text(&values["metric"]);
+    if ["max-throughput", "slo-rate"].contains(&metric.as_str())
         || ["region", "operation", "stage"].contains(&text(&values["by"][0]).as_str())
     {
         return Ok(());
@@ -43,7 +43,7 @@ fn are_stored(values: &Json, points: &Points) -> Result<(), Lie> {
                 settings.all(|(axis, at)| axes[axis].is_null() || text(&axes[axis]) == text(at))
                     && list(&values["by"]).iter().all(|axis| text(&axes[text(axis)]) == name(&said["name"]))
             };
-            let stored: Vec<_> = points.values().filter(is_here).map(|lines| combined(&figure, lines)).collect();
+            let stored: Vec<_> = points.values().filter(is_here).map(|lines| combined(&metric, lines)).collect();
             if !matches!(stored[..], [Some(stored)] if serde_json::json!(stored) == said["value"]) {
                 return Err(format!("{said} is not {stored:?}"));
             }
@@ -57,9 +57,9 @@ fn is_best(best: &Json, row: &[&[Json]], limit_ns: Option<f64>) -> Result<&'stat
     if CONDITIONS.iter().any(|axis| best["at"].get(axis).is_some()) {
         return Err("a condition wins".into());
     }
-    let figure = text(&best["metric"]);
+    let metric = text(&best["metric"]);
     let eligible = row.iter().filter(|lines| lines.iter().all(|line| is_flawless(line, limit_ns)));
-    let mut eligible = eligible.filter_map(|lines| Some((&lines[0]["axes"], cost(&figure, lines)?)));
+    let mut eligible = eligible.filter_map(|lines| Some((&lines[0]["axes"], cost(&metric, lines)?)));
     if !best["obstacle"].is_null() {
         return eligible.next().map_or(Ok("nearest"), |(axes, _)| Err(format!("{axes} is eligible")));
     }
@@ -68,7 +68,7 @@ fn is_best(best: &Json, row: &[&[Json]], limit_ns: Option<f64>) -> Result<&'stat
     if own.iter().any(|line| has_loss_or_violation(line) || misses_slo(line)) || own.iter().all(is_overloaded) {
         return Err("it is not eligible".into());
     }
-    let own = cost(&figure, own).ok_or("it has no value")?;
+    let own = cost(&metric, own).ok_or("it has no value")?;
     let tolerance = (1.0 + number(&best["within"])) * (1.0 + 1e-9);
     for (axes, other) in eligible {
         let is_named = |key: &str| list(&best[key]).iter().any(|at| is_at(axes, at));
@@ -97,10 +97,10 @@ fn is_flawless(line: &Json, limit_ns: Option<f64>) -> bool {
 }
 
 /// Returns a finite number that is higher for a worse value.
-fn cost(figure: &str, lines: &[Json]) -> Option<f64> {
+fn cost(metric: &str, lines: &[Json]) -> Option<f64> {
     let has_outage = |line: &Json| list(&line["effects"]).iter().any(|effect| effect["outage"].is_object());
-    let value = combined(figure, lines).filter(|value| value.is_finite())?;
-    Some(match figure {
+    let value = combined(metric, lines).filter(|value| value.is_finite())?;
+    Some(match metric {
         "throughput" | "heights" => value.recip(),
         "no-service" if !lines.iter().any(has_outage) => 0.0,
         _ => value,

@@ -31,7 +31,7 @@ fn briefly(config: &str) -> Ran {
 #[ignore = "long unless optimised"]
 fn cluster_sizes_stand_side_by_side_on_shared_scales() {
     let report = report(&[&sizes().finished.dir]);
-    let [figure] = &section(&report, "latency").figures[..] else { panic!("one metric") };
+    let [figure] = &section(&report, "latency").charts[..] else { panic!("one metric") };
     assert_eq!(names(figure), ["raft", "zab"]);
     let expected = [3, 9].map(|size| format!("Median latency by throughput, replicas={size}"));
     assert_eq!(titles(&figure.charts[..2]), expected);
@@ -46,7 +46,7 @@ fn cluster_sizes_stand_side_by_side_on_shared_scales() {
 #[ignore = "long unless optimised"]
 fn an_overloaded_point_is_marked_and_does_not_stretch_the_axis() {
     let report = report(&[&sizes().finished.dir]);
-    let chart = &section(&report, "latency").figures[0].charts[0];
+    let chart = &section(&report, "latency").charts[0].charts[0];
     let (last, held) = chart.series[0].dots.split_last().expect("dots");
     assert!(last.doubts[0].starts_with("overloaded:") && last.y > 5.0 * chart.y.max, "{last:?}");
     assert!(held.iter().all(|dot| dot.y < chart.y.max && dot.doubts.is_empty()), "{held:?}");
@@ -62,7 +62,7 @@ fn curves_that_leave_the_axis_far_apart_have_a_label_each() {
         "cluster.replicas = [3, 9]\nnetwork.nic = '100Mbit'\nload = { rate = [100, 200, 3000], payload = '4KiB' }",
     );
     let report = report(&[&ran.finished.dir]);
-    let chart = &section(&report, "latency").figures[0].charts[0];
+    let chart = &section(&report, "latency").charts[0].charts[0];
     let svg = image(&report, "latency-1-1");
     assert_eq!(chart.series.len(), 2);
     for last in chart.series.iter().filter_map(|series| series.dots.last()) {
@@ -82,7 +82,7 @@ fn a_wild_repetition_is_marked_and_does_not_stretch_the_axis() {
         }
     });
     let report = report(&[&ran.finished.dir]);
-    let chart = &section(&report, "latency").figures[0].charts[0];
+    let chart = &section(&report, "latency").charts[0].charts[0];
     assert!(drawn(chart).iter().any(|[_, y]| *y >= 1e9));
     assert!(chart.y.max < 1e6 && section(&report, "answer").bars[0].max < 1e6);
     for name in ["latency-1-1", "answer-1"] {
@@ -94,7 +94,7 @@ fn a_wild_repetition_is_marked_and_does_not_stretch_the_axis() {
 #[ignore = "long unless optimised"]
 fn the_highest_rate_is_drawn_over_the_replicas() {
     let report = report(&[&sizes().finished.dir]);
-    let chart = &section(&report, "capacity").figures[0].charts[0];
+    let chart = &section(&report, "capacity").charts[0].charts[0];
     let max_throughputs: Vec<[f64; 2]> =
         chart.series.iter().flat_map(|line| &line.dots).map(|dot| [dot.x, dot.y]).collect();
     assert_eq!(max_throughputs, [[3.0, 616.0], [9.0, 100.0], [3.0, 584.0], [9.0, 100.0]]);
@@ -129,7 +129,7 @@ fn a_number_a_size_and_a_time_each_give_lines() {
         ("network.delay = ['0s', '100us', '2ms']", ReportUnit::Nanoseconds, [0.0, 1e5, 2e6]),
     ] {
         let report = report(&[&briefly(&format!("load.rate = 200\n{axis}")).finished.dir]);
-        let chart = &section(&report, "sweep").figures[0].charts[0];
+        let chart = &section(&report, "sweep").charts[0].charts[0];
         assert_eq!((chart.x.unit, &chart.x.ticks[..]), (unit, &ticks[..]));
         assert_eq!(chart.series[0].dots.iter().map(|dot| dot.x).collect::<Vec<_>>(), ticks);
     }
@@ -141,7 +141,7 @@ fn ids_give_no_lines_and_a_word_among_numbers_is_a_level() {
     let leaders = briefly("load.rate = 200\ncluster.leader = [0, 1, 2]");
     assert!(!sections(&report(&[&leaders.finished.dir])).contains(&"sweep"));
     let report = report(&[&briefly("load.rate = 200\nnetwork.bandwidth = ['off', '1MiB', '8MiB']").finished.dir]);
-    let figure = &section(&report, "sweep").figures[0];
+    let figure = &section(&report, "sweep").charts[0];
     assert_eq!(names(figure), ["raft", "raft, bandwidth=off"]);
     let Chart { x, series, .. } = &figure.charts[0];
     assert_eq!(series[1].dots.iter().map(|dot| dot.x).collect::<Vec<_>>(), [x.min, x.max]);
@@ -151,7 +151,7 @@ fn ids_give_no_lines_and_a_word_among_numbers_is_a_level() {
 fn the_questions_figures_run_over_its_axis_as_they_were_stored() {
     let ran = fanouts();
     let report = report(&[&ran.finished.dir]);
-    let figure = &section(&report, "sweep").figures[0];
+    let figure = &section(&report, "sweep").charts[0];
     assert_eq!(figure.title, "k=1");
     assert_eq!(figure.charts.iter().map(|chart| chart.y.label.as_str()).collect::<Vec<_>>(), ["traffic", "residue"]);
     let mut lines = lines(&ran.finished.dir);
@@ -169,7 +169,7 @@ fn a_row_names_its_own_fault_in_labels_that_do_not_collide() {
         faults = [{ at = '1s', kind = ['kill', 'power-off'], target = 'b', for = '100ms' }]",
     ));
     let report = report(&[&ran.finished.dir]);
-    let rows = &section(&report, "timeline").figures[0].charts[..2];
+    let rows = &section(&report, "timeline").charts[0].charts[..2];
     let first: Vec<&str> = rows.iter().map(|row| row.marks[0].text.as_str()).collect();
     assert_eq!(first, ["#1, #4 killed", "#1, #4 powered off"]);
     let svg = image(&report, "timeline-1-1");
@@ -188,7 +188,7 @@ fn a_long_run_is_drawn_in_longer_steps_with_all_its_commands() {
         run = { duration = '10m' }",
     ));
     let report = report(&[&ran.finished.dir]);
-    let chart = &section(&report, "timeline").figures[0].charts[0];
+    let chart = &section(&report, "timeline").charts[0].charts[0];
     assert_eq!(chart.title, "Throughput over time, in steps of 4 s, echo (baseline)");
     let mean = chart.series[0].dots.iter().map(|dot| dot.y).sum::<f64>() / 150.0;
     assert!((mean - lines(&ran.finished.dir)[0]["completed_per_s"].as_f64().expect("a rate")).abs() < 1e-9);

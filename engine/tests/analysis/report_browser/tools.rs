@@ -162,7 +162,7 @@ fn an_axis_switches_its_scale_and_extends_to_all_values() {
     page.wait(AXES, &before);
     page.click("#capacity", "log y");
     page.wait("[quorumbench.charts()[4].y.log, quorumbench.charts()[4].y.ticks.length > 2]", &json!([true, true]));
-    let highest = report(&[&ran.finished.dir]).document().sections[2].figures[0].charts[1].series[0].dots[4].y;
+    let highest = report(&[&ran.finished.dir]).document().sections[2].charts[0].charts[1].series[0].dots[4].y;
     page.click(P50, "whole range");
     page.wait(&format!("quorumbench.charts()[0].y.max > {highest}"), &json!(true));
     page.is_quiet();
@@ -209,7 +209,7 @@ fn a_saved_csv_has_the_exact_values_of_the_visible_lines() {
     let rows = page.save_csv("latency-1-1");
     assert_eq!([&rows[0][4], &rows[0][5]], ["commands/s completed (1/s)", "latency, p50 (ns)"]);
     let document = report(&[&ran.finished.dir]).document().clone();
-    let dots = document.sections[2].figures[0].charts[..2].iter().flat_map(|chart| &chart.series[0].dots);
+    let dots = document.sections[2].charts[0].charts[..2].iter().flat_map(|chart| &chart.series[0].dots);
     let saved: Vec<[f64; 2]> =
         rows[1..].iter().map(|row| [4, 5].map(|at| row[at].parse().expect("a number"))).collect();
     assert_eq!(saved, dots.map(|dot| [dot.x, dot.y]).collect::<Vec<_>>());

@@ -2,11 +2,11 @@
 //!
 //! The remark names the smallest `load.outstanding` that comes within 5 % of that throughput.
 
-use quorumbench_config::spec::figures::Figure;
+use quorumbench_config::spec::metrics::Metric;
 use quorumbench_harness::results::WORLD;
 
 use crate::answer::compliance::{Compliance, partly_met};
-use crate::answer::findings::{Measurement, Metric, Remark};
+use crate::answer::findings::{Measurement, MetricName, Remark};
 use crate::answer::wording::with_unit;
 use crate::evidence::MIN_DIFFERENCE;
 use crate::limits::Limits;
@@ -25,7 +25,7 @@ pub(super) fn remark(compliance: &Compliance<'_>) -> Remark {
 /// Returns the smallest closed loop that meets the SLO with about the highest throughput, and the next larger one if that is
 /// faster still.
 fn find(limits: &Limits, group: &Group) -> Option<(Measurement, Option<Measurement>)> {
-    let throughput = Figure::known("throughput");
+    let throughput = Metric::known("throughput");
     let outstanding = group.axis("outstanding")?;
     let [met, _] = partly_met(limits, group)?;
     let closed = met.into_iter().filter(|point| point.is_closed());
@@ -42,7 +42,7 @@ fn find(limits: &Limits, group: &Group) -> Option<(Measurement, Option<Measureme
     };
     let next = group.points.iter().find(is_next).and_then(|next| Some((next, next.value(throughput)?)));
     let measurement = |(point, value): (&Point, f64)| Measurement {
-        metric: Metric(throughput),
+        metric: MetricName(throughput),
         at: Place::of(&point.at, &group.axes_but(&[WORLD])),
         value,
     };

@@ -74,7 +74,7 @@ fn alternatives(choice: &Choice<'_>, sacrifice: &Sacrifice) -> Vec<Alternative> 
     let (mut leaders, others): (Vec<&Cell<'_>>, Vec<_>) =
         outcome.ranking.ranked.iter().partition(|cell| outcome.leading.contains(&contest.place(cell)));
     if let Some(next) = contest.metrics.get(1) {
-        let cost = |cell: &Cell<'_>| next.of_point(cell.point).map_or(f64::MAX, |it| cost(next.figure, it.size()));
+        let cost = |cell: &Cell<'_>| next.of_point(cell.point).map_or(f64::MAX, |it| cost(next.metric, it.size()));
         leaders.shared_sort_by(|a, b| cost(a).total_cmp(&cost(b)));
     }
     for cell in leaders.into_iter().chain(others) {

@@ -2,12 +2,12 @@
 //!
 //! A searched curve is checked only if it is simulated, and only at its highest rate within the SLO.
 
-use quorumbench_config::spec::figures::Combine;
+use quorumbench_config::spec::metrics::Combine;
 use quorumbench_harness::results::WORLD;
 use serde::Serialize;
 
 use crate::answer::compliance::{Compliance, met};
-use crate::answer::findings::{Measurement, Metric, Remark};
+use crate::answer::findings::{Measurement, MetricName, Remark};
 use crate::answer::ranking::{MANY_ELECTIONS, cost};
 use crate::answer::wording::with_unit;
 use crate::evidence::MIN_DIFFERENCE;
@@ -31,7 +31,7 @@ pub(super) fn remark(compliance: &Compliance<'_>) -> Remark {
 }
 
 fn find(limits: &Limits, limit: &Limit, group: &Group) -> Option<NarrowMargin> {
-    let (figure, axes) = (limit.figure, group.axes_but(&[WORLD]));
+    let (metric, axes) = (limit.metric, group.axes_but(&[WORLD]));
     let [mut met, mut all] = met(limits, group);
     if met.is_empty() {
         // `Best` then says of such a point that it meets the conditions.
@@ -44,10 +44,10 @@ fn find(limits: &Limits, limit: &Limit, group: &Group) -> Option<NarrowMargin> {
     met.extend(highest.iter().filter(|point| point.is_simulated() && point.lines.len() > 1));
     all.extend(group.points.iter().filter(|point| point.is_searched));
     let narrow: Vec<_> = met.into_iter().filter_map(|point| Some((point, worst_if_narrow(limit, point)?))).collect();
-    let &(point, value) = narrow.iter().max_by(|a, b| cost(figure, a.1).total_cmp(&cost(figure, b.1)))?;
+    let &(point, value) = narrow.iter().max_by(|a, b| cost(metric, a.1).total_cmp(&cost(metric, b.1)))?;
     let some: Vec<_> = narrow.iter().map(|(point, _)| &point.at).collect();
     Some(NarrowMargin {
-        closest: Measurement { metric: Metric(figure), at: Place::of(&point.at, &axes), value },
+        closest: Measurement { metric: MetricName(metric), at: Place::of(&point.at, &axes), value },
         repetitions: point.lines.len(),
         scope: Scope::of(&some, &all.iter().map(|point| &point.at).collect::<Vec<_>>(), &axes),
     })
@@ -60,37 +60,37 @@ fn find(limits: &Limits, limit: &Limit, group: &Group) -> Option<NarrowMargin> {
 /// election timeout, which is twice the setting, must meet the limit too. Summed counts are not checked, and of
 /// fractions only a share of failures with three or more repetitions is.
 fn worst_if_narrow(limit: &Limit, point: &Point) -> Option<f64> {
-    let figure = limit.figure;
-    let values: Vec<f64> = point.lines.iter().filter_map(|line| figure.limited_value(line)).collect();
+    let metric = limit.metric;
+    let values: Vec<f64> = point.lines.iter().filter_map(|line| metric.limited_value(line)).collect();
     let next = match values[..] {
-        _ if values.is_empty() || figure.combine == Combine::Sum => return None,
-        _ if figure.is_share() && (figure.more_is_better || values.len() < 3) => return None,
+        _ if values.is_empty() || metric.combine == Combine::Sum => return None,
+        _ if metric.is_share() && (metric.more_is_better || values.len() < 3) => return None,
         [only] => {
-            let of_trials = point.estimate(figure).and_then(|estimate| estimate.interval);
-            of_trials.unwrap_or_else(|| point.range_over_seeds(figure, only))
+            let of_trials = point.estimate(metric).and_then(|estimate| estimate.interval);
+            of_trials.unwrap_or_else(|| point.range_over_seeds(metric, only))
         }
         // Two values give a useless prediction interval, but a third may well lie as far beyond them as they are apart.
         [one, other] => {
             let beyond = [2.0 * one - other, 2.0 * other - one];
-            bounds(point.range_over_seeds(figure, one.midpoint(other)).into_iter().chain(beyond))
+            bounds(point.range_over_seeds(metric, one.midpoint(other)).into_iter().chain(beyond))
         }
         _ => {
             // A few random election timeouts may all be short. ZAB's is not random.
             let [low, high] = bounds(values.iter().copied());
             let may_be_lucky = values.len() < MANY_ELECTIONS && high > (1.0 + MIN_DIFFERENCE) * low;
-            let of_timeouts = point.range_over_seeds(figure, point.value(figure)?).into_iter().filter(|_| may_be_lucky);
+            let of_timeouts = point.range_over_seeds(metric, point.value(metric)?).into_iter().filter(|_| may_be_lucky);
             bounds(of_timeouts.chain(LogSample::of(&values)?.prediction_interval()))
         }
     };
     if next.iter().all(|&end| limit.admits(end)) {
         return None;
     }
-    values.into_iter().reduce(|a, b| figure.worse(a, b))
+    values.into_iter().reduce(|a, b| metric.worse(a, b))
 }
 
 fn text(NarrowMargin { closest, repetitions, scope }: &NarrowMargin) -> String {
-    let (figure, place) = (closest.metric.0, closest.at.suffix());
-    let (name, value) = (figure.label(), with_unit(figure, closest.value));
+    let (metric, place) = (closest.metric.0, closest.at.suffix());
+    let (name, value) = (metric.label(), with_unit(metric, closest.value));
     let repetitions = if *repetitions == 1 {
         "a single repetition".into()
     } else {

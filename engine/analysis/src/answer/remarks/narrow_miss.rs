@@ -1,9 +1,9 @@
 //! Candidates that miss the SLO by a metric in which they are not shown to differ from the best.
 
-use quorumbench_config::spec::figures::Combine;
+use quorumbench_config::spec::metrics::Combine;
 
 use crate::answer::contest::Choice;
-use crate::answer::findings::{Metric, ObstacleKind, Remark, RuledOut};
+use crate::answer::findings::{MetricName, ObstacleKind, Remark, RuledOut};
 use crate::answer::ranking::difference;
 use crate::answer::wording::some_of;
 use crate::evidence::{Difference, Evidence};
@@ -19,16 +19,16 @@ fn find(choice: &Choice<'_>) -> Vec<RuledOut> {
     for outcome in choice.outcomes.iter().filter(|outcome| outcome.obstacle().is_none()) {
         for (cell, obstacle) in &outcome.ranking.ruled_out {
             let is_only_flaw = obstacle.kind == ObstacleKind::MissesSlo && obstacle.missed_conditions == 1;
-            let (Some((Metric(figure), _)), true) = (obstacle.missed, is_only_flaw) else { continue };
-            let Some(cells) = choice.contest.metrics.iter().find(|cells| cells.figure == figure) else { continue };
+            let (Some((MetricName(metric), _)), true) = (obstacle.missed, is_only_flaw) else { continue };
+            let Some(cells) = choice.contest.metrics.iter().find(|cells| cells.metric == metric) else { continue };
             let Some(pair) = cells.of_point(outcome.first().point).zip(cells.of_point(cell.point)) else {
                 continue;
             };
-            let is_count = figure.is_share() || figure.combine == Combine::Sum;
-            let is_rare = pair.0.is_zero_by_chance(figure, &pair.1.compared());
+            let is_count = metric.is_share() || metric.combine == Combine::Sum;
+            let is_rare = pair.0.is_zero_by_chance(metric, &pair.1.compared());
             let is_close = |it: Difference| it.evidence != Evidence::Differs && it.factor() < MAX_NARROW;
             if is_rare || !is_count && is_close(difference(cells, pair.into())) {
-                cases.push((figure.label(), choice.contest.place(cell).to_string()));
+                cases.push((metric.label(), choice.contest.place(cell).to_string()));
             }
         }
     }

@@ -1,6 +1,6 @@
 //! The little that a run without any election shows about their rate.
 
-use quorumbench_config::spec::figures::Figure;
+use quorumbench_config::spec::metrics::Metric;
 use quorumbench_config::text::time_text;
 
 use crate::answer::cells::Cell;
@@ -15,12 +15,12 @@ pub(super) fn remark(choice: &Choice<'_>) -> Remark {
 
 /// Returns the length of all repetitions of the best settings, if elections decide, and they have had none.
 fn find(choice: &Choice<'_>) -> Option<u64> {
-    let figure = choice.contest.metrics[0].figure;
-    choice.outcomes.iter().map(|outcome| stable_for_ns(outcome.first(), figure)).min().flatten()
+    let metric = choice.contest.metrics[0].metric;
+    choice.outcomes.iter().map(|outcome| stable_for_ns(outcome.first(), metric)).min().flatten()
 }
 
-fn stable_for_ns(cell: &Cell<'_>, figure: Figure) -> Option<u64> {
-    (figure.name == "elections" && cell.value() == 0.0).then(|| cell.point.results.iter().map(|it| it.window_ns).sum())
+fn stable_for_ns(cell: &Cell<'_>, metric: Metric) -> Option<u64> {
+    (metric.name == "elections" && cell.value() == 0.0).then(|| cell.point.results.iter().map(|it| it.window_ns).sum())
 }
 
 fn text(ns: u64) -> String {

@@ -13,12 +13,12 @@ pub(super) fn remark(choice: &Choice<'_>) -> Remark {
 /// Returns the candidates that fail for another reason than the SLO, and in some row have a better value than the best, or come
 /// closer to the SLO than the nearest.
 pub(in crate::answer) fn find(choice: &Choice<'_>) -> Vec<RuledOut> {
-    let figure = choice.contest.metrics[0].figure;
+    let metric = choice.contest.metrics[0].metric;
     let mut cases = Vec::new();
     for outcome in choice.outcomes {
         let better = outcome.ranking.ruled_out.iter().filter(|(cell, own)| match outcome.obstacle() {
             _ if own.kind == ObstacleKind::MissesSlo => false,
-            None => cell.is_exact() && cost(figure, cell.size()) < cost(figure, outcome.first().size()),
+            None => cell.is_exact() && cost(metric, cell.size()) < cost(metric, outcome.first().size()),
             Some(nearest) => {
                 let is_nearer = own.missed_conditions == 0
                     || own.missed_conditions <= nearest.missed_conditions && own.distance < nearest.distance;
@@ -31,8 +31,8 @@ pub(in crate::answer) fn find(choice: &Choice<'_>) -> Vec<RuledOut> {
 }
 
 fn text(RuledOut { names, doubt }: &RuledOut, choice: &Choice<'_>) -> String {
-    let figure = choice.contest.metrics[0].figure;
-    let merit = choice.obstacle().map_or_else(|| format!("better by {}", name(figure)), |_| "nearer to the SLO".into());
+    let metric = choice.contest.metrics[0].metric;
+    let merit = choice.obstacle().map_or_else(|| format!("better by {}", name(metric)), |_| "nearer to the SLO".into());
     format!("{merit}, but ruled out: {} ({doubt})", some_of(names))
 }
 

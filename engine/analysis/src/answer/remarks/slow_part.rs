@@ -1,6 +1,6 @@
 //! Points that meet a condition of the SLO, although their slowest trials or their worst region do not.
 
-use quorumbench_config::spec::figures::Figure;
+use quorumbench_config::spec::metrics::Metric;
 
 use crate::answer::compliance::{Compliance, WorseValue, worse_value};
 use crate::answer::findings::Remark;
@@ -15,12 +15,12 @@ pub(super) fn remark(compliance: &Compliance<'_>) -> Remark {
 }
 
 fn find(limits: &Limits, limit: &Limit, group: &Group) -> Option<WorseValue> {
-    let name = limit.figure.name;
-    let is_mean = limit.figure.is_mean() && !limit.figure.is_share();
-    let named = Figure::named(&if is_mean { format!("{name}-p99") } else { format!("{WORST_REGION}{name}") });
-    let tail = named.or(is_mean.then_some(limit.figure))?;
+    let name = limit.metric.name;
+    let is_mean = limit.metric.is_mean() && !limit.metric.is_share();
+    let named = Metric::named(&if is_mean { format!("{name}-p99") } else { format!("{WORST_REGION}{name}") });
+    let tail = named.or(is_mean.then_some(limit.metric))?;
     let of_point = |point: &Point| match named {
-        Some(figure) => point.value(figure),
+        Some(metric) => point.value(metric),
         None => point.lines.iter().filter_map(|line| tail.p99_of_trials(line)).reduce(f64::max),
     };
     worse_value(limits, limit, group, tail, &of_point)

@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use quorumbench_config::spec::Question;
-use quorumbench_config::spec::figures::Figure;
+use quorumbench_config::spec::metrics::Metric;
 use quorumbench_harness::diagnosis::warnings::OVERLOADED;
 use quorumbench_harness::results::{CommandCost, POINT_SCHEMA, StoredRun};
 use serde_json::{Value as Json, json};
@@ -53,7 +53,7 @@ pub(super) fn on_best<T>(groups: &[Group], metric: &str, slo: Option<&str>, rule
     let limits = slo.map(|slo| Limits::parse(slo).expect("an SLO"));
     let points: Vec<&Point> = groups[0].points.iter().collect();
     let layout = Layout::of(&groups[0], &points, &Question::in_resolved(&Json::Null), String::new());
-    let contest = Contest::of(&[layout.cells(Figure::known(metric), limits.as_ref())], 0).expect("several candidates");
+    let contest = Contest::of(&[layout.cells(Metric::known(metric), limits.as_ref())], 0).expect("several candidates");
     rule(&Choice::of(&contest, &[&contest.outcomes()[0]], Scope::of(&[], &[], &[]), &[]))
 }
 

@@ -1,19 +1,19 @@
 //! A condition that allows no case among random trials, and is met. No number of trials proves that.
 
 use crate::answer::compliance::Compliance;
-use crate::answer::findings::{Metric, Remark};
+use crate::answer::findings::{MetricName, Remark};
 
 pub(super) fn remark(compliance: &Compliance<'_>) -> Remark {
     let metrics = find(compliance);
     Remark::new(metrics.iter().map(text)).with_field("unproven", metrics)
 }
 
-fn find(compliance: &Compliance<'_>) -> Vec<Metric> {
+fn find(compliance: &Compliance<'_>) -> Vec<MetricName> {
     let unproven = compliance.limits.limits().iter().filter(|limit| compliance.is_met && limit.forbids_rare_case());
-    unproven.map(|limit| Metric(limit.figure)).collect()
+    unproven.map(|limit| MetricName(limit.metric)).collect()
 }
 
-fn text(metric: &Metric) -> String {
+fn text(metric: &MetricName) -> String {
     format!("the condition on {} held in these trials, but more trials may find a rare case", metric.0.label())
 }
 

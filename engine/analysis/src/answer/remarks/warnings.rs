@@ -18,7 +18,7 @@ pub(super) fn remark(choice: &Choice<'_>) -> Remark {
 
 fn find(choice: &Choice<'_>) -> Vec<String> {
     let [only] = choice.outcomes else { return Vec::new() };
-    let is_shown = |name: &&str| choice.contest.metrics.iter().any(|cells| cells.figure.name == *name);
+    let is_shown = |name: &&str| choice.contest.metrics.iter().any(|cells| cells.metric.name == *name);
     let kinds = only.first().doubts.iter().map(|doubt| doubt.kind);
     let mut marks = distinct(kinds.filter(|kind| !kind.measured_by.iter().any(is_shown)).map(|kind| kind.mark));
     if problems::has(only.first().point, "no_election") {

@@ -3,12 +3,13 @@
 use std::collections::BTreeSet;
 
 use quorumbench_config::sorting::SharedSort;
-use quorumbench_config::spec::figures::{Combine, Figure};
+use quorumbench_config::spec::metrics::{Combine, Metric};
 use quorumbench_config::text::{joined, percent_text, thousands};
 
 use super::values::{best_end, name};
 use crate::answer::findings::{
-    Alternative, Axis, Best, Candidate, Findings, Metric, Obstacle, ObstacleKind, Relation, RuledOut, Span, TieBreak,
+    Alternative, Axis, Best, Candidate, Findings, MetricName, Obstacle, ObstacleKind, Relation, RuledOut, Span,
+    TieBreak,
 };
 use crate::lines::{Entry, Role};
 use crate::lists::{bounds, grouped, listed};
@@ -58,8 +59,8 @@ pub(super) fn axes(findings: &Findings) -> Vec<Entry> {
 }
 
 fn leaders(best: &Best, findings: &Findings) -> String {
-    let figure = best.metric.0;
-    let metric = format!("{} {}", name(figure), best.part).trim_end().to_owned();
+    let metric = best.metric.0;
+    let subject = format!("{} {}", name(metric), best.part).trim_end().to_owned();
     let conditions: Vec<&str> = best.conditions.iter().map(|axis| axis_text(axis)).collect();
     let is_everywhere = best.scope.is_all() && best.scope.of > 1;
     let everywhere =
@@ -82,10 +83,10 @@ fn leaders(best: &Best, findings: &Findings) -> String {
         return format!("only {} {claim} {}", best.at, best.part).trim_end().to_owned() + &everywhere;
     }
     let excludes_some = findings.slo.as_ref().is_some_and(|slo| slo.met_at.is_some());
-    let within_slo = if excludes_some && figure.name != SLO_RATE.name { " within the SLO" } else { "" };
-    let (names, goal) = (alternatives(&all), format!("the {} {metric}{within_slo}{everywhere}", best_end(figure)));
+    let within_slo = if excludes_some && metric.name != SLO_RATE.name { " within the SLO" } else { "" };
+    let (names, goal) = (alternatives(&all), format!("the {} {subject}{within_slo}{everywhere}", best_end(metric)));
     let share = if best.undecided.is_empty() { "share" } else { "may have" };
-    if let Some(TieBreak { metric: Metric(second), best, .. }) = &best.tie_break {
+    if let Some(TieBreak { metric: MetricName(second), best, .. }) = &best.tie_break {
         let (winners, end, second) = (alternatives(&Vec::from_iter(best)), best_end(*second), name(*second));
         return format!("{winners} has the {end} {second} of the {} settings that {share} {goal}", all.len());
     }
@@ -99,7 +100,7 @@ fn leaders(best: &Best, findings: &Findings) -> String {
         }
         () if !best.undecided.is_empty() => format!("too noisy to tell whether {names} has {goal}"),
         () if best.has_effect => format!("a tie{} for {goal}: {names}", within(best.within)),
-        () => format!("no difference{} in {metric}{within_slo}{everywhere}: {names}", within(best.within)),
+        () => format!("no difference{} in {subject}{within_slo}{everywhere}: {names}", within(best.within)),
     };
     let next = best.next.as_ref().map(|next| runner_up(best, next));
     verdict + &next.unwrap_or_default()
@@ -107,10 +108,10 @@ fn leaders(best: &Best, findings: &Findings) -> String {
 
 /// Words the best of the other settings. Beside several leaders it has no ratio, which would be true of only one.
 fn runner_up(best: &Best, Candidate { at, ratio, verdict, .. }: &Candidate) -> String {
-    let figure = best.metric.0;
-    let has_ratio = has_telling_ratios(figure) && best.leaders().len() == 1;
+    let metric = best.metric.0;
+    let has_ratio = has_telling_ratios(metric) && best.leaders().len() == 1;
     let size = if has_ratio { ratio.map(|ratio| format!(", {}", size(ratio))) } else { None };
-    let doubt = if verdict.differs() || figure.combine == Combine::Sum { "" } else { ", but that may be noise" };
+    let doubt = if verdict.differs() || metric.combine == Combine::Sum { "" } else { ", but that may be noise" };
     format!("; next is {at}{}{doubt}", size.unwrap_or_default())
 }
 
@@ -143,8 +144,8 @@ fn nearest(best: &Best, obstacle: &Obstacle, findings: &Findings) -> String {
 }
 
 fn largest_effect(span: &Span, is_measured: bool) -> String {
-    let figure = span.metric.0;
-    let metric = format!("{} {}", name(figure), span.part).trim_end().to_owned();
+    let metric = span.metric.0;
+    let subject = format!("{} {}", name(metric), span.part).trim_end().to_owned();
     let failing_at =
         if span.failing_at == span.at || span.failing.is_empty() { String::new() } else { span.failing_at.suffix() };
     let mut clauses: Vec<String> = span
@@ -155,7 +156,7 @@ fn largest_effect(span: &Span, is_measured: bool) -> String {
     let Some((worst, verdict)) = span.worst.as_ref().zip(span.verdict) else {
         return format!("{}, but not with {}{}", clauses.join("; "), span.best.name, place(&span.at));
     };
-    let ratio = span.ratio.filter(|&ratio| has_telling_ratios(figure) && distance(ratio, false) != "0");
+    let ratio = span.ratio.filter(|&ratio| has_telling_ratios(metric) && distance(ratio, false) != "0");
     let [best_name, worst_name] = [&span.best, worst].map(|value| quoted(&value.name));
     let contrast = match ratio {
         Some(ratio) => {
@@ -163,18 +164,18 @@ fn largest_effect(span: &Span, is_measured: bool) -> String {
                 Some(interval) if verdict.differs() => interval_text(ratio, interval),
                 _ => String::new(),
             };
-            format!("{metric} is {}{evidence} with {worst_name} than with {best_name}", size(ratio))
+            format!("{subject} is {}{evidence} with {worst_name} than with {best_name}", size(ratio))
         }
-        None => format!("{metric} is worse with {worst_name} than with {best_name}"),
+        None => format!("{subject} is worse with {worst_name} than with {best_name}"),
     };
     let otherwise = if clauses.is_empty() || !failing_at.is_empty() { "" } else { "otherwise " };
     clauses.push(match verdict {
         Relation::Higher | Relation::Lower => format!("{otherwise}{contrast}"),
-        Relation::Same => format!("{otherwise}no effect on {metric}{}", within(span.within)),
+        Relation::Same => format!("{otherwise}no effect on {subject}{}", within(span.within)),
         Relation::TooNoisy => format!("{otherwise}too noisy to tell: {contrast}"),
         Relation::Unknown => format!("{otherwise}lower bounds cannot tell: {contrast}"),
     });
-    let is_without_cases = figure.combine == Combine::Sum && worst.value == 0.0 && span.failing.is_empty();
+    let is_without_cases = metric.combine == Combine::Sum && worst.value == 0.0 && span.failing.is_empty();
     let caution = if is_without_cases {
         "; none occurred with the best settings, but a longer run or other faults may cause some"
     } else {
@@ -205,8 +206,8 @@ fn within(share: f64) -> String {
 }
 
 /// Returns false for shares and counts of violations, whose values say more than their ratios.
-fn has_telling_ratios(figure: Figure) -> bool {
-    !figure.is_share() && figure.combine != Combine::Sum
+fn has_telling_ratios(metric: Metric) -> bool {
+    !metric.is_share() && metric.combine != Combine::Sum
 }
 
 /// Returns words such as `18 % lower` or `2.0x higher`.

@@ -3,7 +3,7 @@
 use std::cmp::Reverse;
 
 use quorumbench_config::sorting::SharedSort;
-use quorumbench_config::spec::figures::{Combine, Figure};
+use quorumbench_config::spec::metrics::{Combine, Metric};
 use quorumbench_config::text::{bytes_text, joined, percent_text, rate_text, short_time_text, thousands, time_text};
 
 use super::caveats::{Basis, Caveat, Inequality, UnlimitedResource};
@@ -56,7 +56,7 @@ pub(super) fn lines(findings: &Findings) -> Vec<Line> {
     lines.push(Line::new("Not equal", findings.not_equal.iter().map(inequality)));
     lines.extend(findings.drill.iter().map(Drill::untested_line));
     if findings.too_busy.is_some() && findings.is_verified {
-        // The text that otherwise says so is left out with the figures.
+        // The text that otherwise says so is left out with the metrics.
         lines.push(Line::new("Check", [Entry::main("all runs passed --check")]));
     }
     let [caveats, basis] = basis(findings);
@@ -242,27 +242,27 @@ pub(super) fn miss_text(miss: &Miss) -> String {
 }
 
 fn missed_value(miss: &Miss) -> String {
-    let Some(figure) = miss.metric.map(|metric| metric.0) else {
+    let Some(metric) = miss.metric.map(|metric| metric.0) else {
         return format!("no rate is sustained, not even{}", miss.at.suffix());
     };
-    let name = figure.label();
+    let name = metric.label();
     let repetitions = match miss.repetitions {
         0 | 1 => String::new(),
-        all if figure.combine == Combine::Sum => format!(" (the sum of {all} repetitions)"),
+        all if metric.combine == Combine::Sum => format!(" (the sum of {all} repetitions)"),
         all => format!(" (the worst of {all} repetitions)"),
     };
     let cause = if miss.is_without_fault { " in an outage that did not begin with a fault" } else { "" };
     let place = format!("{cause}{}", miss.at.suffix());
     let bound = if miss.is_lower_bound { "at least " } else { "" };
     match miss.cause {
-        Cause::Value { value } => format!("{name} is {bound}{}{place}{repetitions}", values::missed(figure, value)),
+        Cause::Value { value } => format!("{name} is {bound}{}{place}{repetitions}", values::missed(metric, value)),
         Cause::Invalid { value, doubt, allowed_by } => {
             let allowing =
                 allowed_by.map(|name| format!("; a condition on {name} would allow that")).unwrap_or_default();
-            format!("{name} is {bound}{}{place}, but that does not count ({doubt}{allowing})", with_unit(figure, value))
+            format!("{name} is {bound}{}{place}, but that does not count ({doubt}{allowing})", with_unit(metric, value))
         }
         Cause::Unproven { value, bound, trials } => {
-            let [value, bound] = [value, bound].map(|share| figure.text(share));
+            let [value, bound] = [value, bound].map(|share| metric.text(share));
             format!(
                 "{name} is {value}{place}, but {} trials only prove {bound}; raise the trials",
                 thousands(trials as f64)
@@ -270,7 +270,7 @@ fn missed_value(miss: &Miss) -> String {
         }
         Cause::NeverEnded => format!("{name} never reached a finite value{place}"),
         Cause::UnfinishedTrials => format!("{name} was not reached in every trial{place}"),
-        Cause::NotMeasured | Cause::Overloaded => format!("there is no value of {}{place}", figure.as_absent()),
+        Cause::NotMeasured | Cause::Overloaded => format!("there is no value of {}{place}", metric.as_absent()),
         Cause::TooFewCommands { commands, needed } => {
             let [commands, needed] = [commands, needed].map(|count| thousands(count as f64));
             format!("{name} needs {needed} commands, and there were {commands}{place}; raise run.duration")
@@ -283,7 +283,7 @@ fn knee(knee: &Knee) -> String {
         .p99_doubles_from
         .map(|rate| format!("; from {}/s on, p99 is at least twice that at low load", thousands(rate)));
     let p99 = Value { value: knee.p99_ns, interval: knee.p99_interval, ..Value::default() };
-    let p99 = values::amount_with_interval(Figure::known("p99"), &p99);
+    let p99 = values::amount_with_interval(Metric::known("p99"), &p99);
     format!("up to {}/s, with a p99 of {p99}{}", thousands(knee.rate), doubles.unwrap_or_default())
 }
 

@@ -1,6 +1,6 @@
 //! The values of the metrics as a table, and in words.
 
-use quorumbench_config::spec::figures::{Combine, Figure, Scale};
+use quorumbench_config::spec::metrics::{Combine, Metric, Scale};
 use quorumbench_config::text::terminal::visible;
 use quorumbench_config::text::{NONE, joined, percent_text, time_text};
 use quorumbench_node::measure::MIN_WAIT_NS;
@@ -59,10 +59,10 @@ fn notes(metrics: &[&Values]) -> Vec<String> {
 }
 
 /// Returns the definition of a metric that not everyone knows.
-fn definition(figure: Figure) -> Option<&'static str> {
-    let is_plain = figure.percentile().is_some()
-        || ["throughput", "no-service", "mean", MAX_THROUGHPUT.name, SLO_RATE.name].contains(&figure.name);
-    (!is_plain).then_some(figure.definition)
+fn definition(metric: Metric) -> Option<&'static str> {
+    let is_plain = metric.percentile().is_some()
+        || ["throughput", "no-service", "mean", MAX_THROUGHPUT.name, SLO_RATE.name].contains(&metric.name);
+    (!is_plain).then_some(metric.definition)
 }
 
 /// Returns the axes that name the rows of a table, and last the compared ones together.
@@ -78,17 +78,17 @@ fn table(metrics: &[&Values], findings: &Findings) -> Line {
     let key_columns = head.len();
     let mut cells = Vec::new();
     for values in metrics {
-        let figure = values.metric.0;
+        let metric = values.metric.0;
         let all = || values.rows.iter().flat_map(|row| row.values.iter().map(move |value| (&row.at, value)));
         let mut add_column = |title: String, text: &dyn Fn(&Value) -> Option<String>| {
             let count = cells.len();
             cells.extend(all().filter_map(|(at, value)| Some(((at, &value.name), head.len(), text(value)?))));
             head.extend((cells.len() > count).then_some(title));
         };
-        add_column(title(values), &|value| Some(with_notes(&marked(figure, value), extent(value).as_slice())));
-        add_column("theory".into(), &|value| Some(figure.text(value.theory?)));
+        add_column(title(values), &|value| Some(with_notes(&marked(metric, value), extent(value).as_slice())));
+        add_column("theory".into(), &|value| Some(metric.text(value.theory?)));
         add_column("reference".into(), &|value| {
-            Some(format!("{} ({})", figure.short_text(value.reference?), gap(value)?))
+            Some(format!("{} ({})", metric.short_text(value.reference?), gap(value)?))
         });
     }
     let mut table = vec![head];
@@ -106,78 +106,78 @@ fn table(metrics: &[&Values], findings: &Findings) -> Line {
     let mut notes = notes(metrics);
     let is_repeated = findings.basis.repetitions.is_some_and(|[_, most]| most > 1);
     let explained = |values: &&Values| {
-        let figure = values.metric.0;
-        let sum = if is_repeated && figure.combine == Combine::Sum { "; the sum of all repetitions" } else { "" };
-        Some(format!("{}: {}{sum}", name(figure), definition(figure)?))
+        let metric = values.metric.0;
+        let sum = if is_repeated && metric.combine == Combine::Sum { "; the sum of all repetitions" } else { "" };
+        Some(format!("{}: {}{sum}", name(metric), definition(metric)?))
     };
     notes.extend(distinct(metrics.iter().filter_map(explained)));
     Line { table, key_columns, ..Line::new("Results", notes.iter().map(Entry::main)) }
 }
 
 /// Returns the name of a metric in a sentence.
-pub(in crate::answer) fn name(figure: Figure) -> &'static str {
-    match figure.name {
+pub(in crate::answer) fn name(metric: Metric) -> &'static str {
+    match metric.name {
         name if name == MAX_THROUGHPUT.name => "max throughput",
         name if name == SLO_RATE.name => "rate within the SLO",
-        _ => figure.label(),
+        _ => metric.label(),
     }
 }
 
-pub(super) const fn best_end(figure: Figure) -> &'static str {
-    if figure.more_is_better { "highest" } else { "lowest" }
+pub(super) const fn best_end(metric: Metric) -> &'static str {
+    if metric.more_is_better { "highest" } else { "lowest" }
 }
 
-pub(in crate::answer) fn with_unit(figure: Figure, value: f64) -> String {
-    match figure.scale {
-        Scale::PerSecond => figure.short_text(value) + "/s",
-        _ if figure.is_in_periods => figure.text(value) + " periods",
-        _ => figure.text(value),
+pub(in crate::answer) fn with_unit(metric: Metric, value: f64) -> String {
+    match metric.scale {
+        Scale::PerSecond => metric.short_text(value) + "/s",
+        _ if metric.is_in_periods => metric.text(value) + " periods",
+        _ => metric.text(value),
     }
 }
 
 /// Formats a value that misses a condition. A share that must be high is rounded down, or it might seem to meet the condition.
-pub(super) fn missed(figure: Figure, value: f64) -> String {
-    if figure.is_share() && figure.more_is_better {
+pub(super) fn missed(metric: Metric, value: f64) -> String {
+    if metric.is_share() && metric.more_is_better {
         return format!("{} %", (value * 1e5).floor() / 1e3);
     }
-    with_unit(figure, value)
+    with_unit(metric, value)
 }
 
 /// Formats a value with its unit, such as `at least 1,000/s`.
-fn amount(figure: Figure, value: &Value) -> String {
-    let text = |value| with_unit(figure, value);
+fn amount(metric: Metric, value: &Value) -> String {
+    let text = |value| with_unit(metric, value);
     match value.interval {
         _ if !value.value.is_finite() => "never".into(),
         _ if value.extent == Some(Extent::NoOutage) => "no outage".into(),
         None if value.is_bracket => "none".into(),
         _ if value.is_lower_bound => format!("at least {}", text(value.value)),
         Some([low, high]) if value.is_bracket && low < high => {
-            format!("{} (fails at {})", text(low), figure.short_text(high))
+            format!("{} (fails at {})", text(low), metric.short_text(high))
         }
         _ => text(value.value),
     }
 }
 
 /// Returns the same with the interval, such as `2.12 ms ±3 %`. A wide one is given by its ends.
-pub(super) fn amount_with_interval(figure: Figure, value: &Value) -> String {
-    let text = amount(figure, value);
+pub(super) fn amount_with_interval(metric: Metric, value: &Value) -> String {
+    let text = amount(metric, value);
     let is_plain = value.value.is_finite() && !value.is_lower_bound && !value.is_bracket;
     match value.interval {
         Some(interval) if is_plain && value.extent != Some(Extent::NoOutage) => {
-            text + &spread(figure, value.value, interval)
+            text + &spread(metric, value.value, interval)
         }
         _ => text,
     }
 }
 
 /// Returns words such as ` ±3 %` or ` (1.20 to 8.00)`; none if both ends look like the value.
-pub(crate) fn spread(figure: Figure, value: f64, [low, high]: [f64; 2]) -> String {
+pub(crate) fn spread(metric: Metric, value: f64, [low, high]: [f64; 2]) -> String {
     let reach = reach(value, [low, high]);
-    match [low, high].map(|end| if end.is_finite() { figure.short_text(end) } else { "never".into() }) {
+    match [low, high].map(|end| if end.is_finite() { metric.short_text(end) } else { "never".into() }) {
         [low, high] if low == high => String::new(),
-        _ if reach <= MAX_SYMMETRIC && !figure.is_share() => format!(" \u{b1}{}", percent_text(reach)),
+        _ if reach <= MAX_SYMMETRIC && !metric.is_share() => format!(" \u{b1}{}", percent_text(reach)),
         [low, high] => {
-            let text = figure.short_text(value);
+            let text = metric.short_text(value);
             let unit = text.find(' ').map_or("", |space| &text[space..]);
             let [low, high] = low.strip_suffix(unit).zip(high.strip_suffix(unit)).map_or([&*low, &*high], Into::into);
             format!(" ({low} to {high})")
@@ -186,18 +186,18 @@ pub(crate) fn spread(figure: Figure, value: f64, [low, high]: [f64; 2]) -> Strin
 }
 
 fn row_text(values: &Values, row: &ValueRow) -> String {
-    let figure = values.metric.0;
+    let metric = values.metric.0;
     let are_plain = row.values.iter().all(has_plain_name);
     let text = |value: &Value| {
-        let amount = marked(figure, value);
+        let amount = marked(metric, value);
         let text = match &values.by[..] {
             _ if are_plain => format!("{} {amount}", value.name),
             [axis, ..] if values.is_quantity => format!("{}={}: {amount}", axis_text(axis), value.name),
             _ => format!("{}: {amount}", value.name),
         };
-        let theory = value.theory.map(|theory| format!("theory {}", figure.text(theory)));
+        let theory = value.theory.map(|theory| format!("theory {}", metric.text(theory)));
         let reference = gap(value).zip(value.reference);
-        let reference = reference.map(|(gap, it)| format!("{gap} against the reference of {}", figure.short_text(it)));
+        let reference = reference.map(|(gap, it)| format!("{gap} against the reference of {}", metric.short_text(it)));
         with_notes(text.trim_start(), &extent(value).into_iter().chain(theory).chain(reference).collect::<Vec<_>>())
     };
     listed(&row.values, text, if are_plain { ", " } else { "; " })
@@ -213,8 +213,8 @@ fn has_plain_name(value: &Value) -> bool {
 /// The largest share that is given as plus or minus.
 const MAX_SYMMETRIC: f64 = 0.5;
 
-fn marked(figure: Figure, value: &Value) -> String {
-    amount_with_interval(figure, value) + if value.doubts.is_empty() { "" } else { "*" }
+fn marked(metric: Metric, value: &Value) -> String {
+    amount_with_interval(metric, value) + if value.doubts.is_empty() { "" } else { "*" }
 }
 
 /// Returns the distance of a value from its reference, such as `+4 %`.

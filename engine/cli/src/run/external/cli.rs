@@ -8,9 +8,10 @@ use clap::Args;
 use quorumbench_analysis::answer::Answer;
 use quorumbench_analysis::compare::cli::{gate, metric, percent};
 use quorumbench_analysis::compare::judgement::Request;
-use quorumbench_analysis::compare::{INTERLEAVED, Metric, SIDES};
+use quorumbench_analysis::compare::{INTERLEAVED, SIDES};
 use quorumbench_analysis::ratios::next_check;
 use quorumbench_analysis::verdict::{FailOn, Failure, Verdict};
+use quorumbench_config::spec::metrics::Metric;
 use quorumbench_config::spec::{CounterName, MIN_ROUNDS, StoppingRule, duration_ns};
 use quorumbench_config::text::console::{CommandError, note, print, say, stop_on_signals, typed};
 use quorumbench_config::text::precision_line;
@@ -276,7 +277,7 @@ impl MeasureArgs {
 
 /// Prints the table of a run and its answer, of the figures that are `asked` for if there are any. Returns its verdict.
 fn show(mut run: StoredRun, asked: &[Metric], is_stored: bool) -> Result<Verdict, CommandError> {
-    run.manifest["spec"]["question"]["figures"] = asked.iter().map(|figure| figure.name).collect();
+    run.manifest["spec"]["question"]["figures"] = asked.iter().map(|metric| metric.name).collect();
     let answer = Answer::of(&run, None)?;
     if is_stored {
         store_findings(&answer, &run);

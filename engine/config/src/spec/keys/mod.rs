@@ -20,7 +20,6 @@ use serde_json::{Map, Value as Json};
 
 use crate::installed::Installed;
 use crate::spec::derived::congestion;
-use crate::spec::figures::Figure;
 use crate::spec::keys::condition::Allows::{Auto, Name, Names};
 use crate::spec::keys::conditions::{
     WITH_BYZANTINE, WITH_CLIENT_LINKS, WITH_CLOSED_LOOP, WITH_COMMIT_NOTICE, WITH_DISCONNECTS, WITH_DISK,
@@ -36,6 +35,7 @@ use crate::spec::keys::key::{
 };
 use crate::spec::keys::own_keys::own_key;
 use crate::spec::keys::value::{AUTO, Kind, Value};
+use crate::spec::metrics::Metric;
 use crate::spec::settings::byzantine::ByzantineName;
 use crate::spec::settings::implementation::{FormedBy, NoticeName, OnDisconnect};
 use crate::spec::settings::names::{
@@ -88,7 +88,7 @@ pub(in crate::spec) const MAX_GROUPS: u64 = 256;
 pub(in crate::spec) static TUNE: Key =
     Key { doc: "the axes that `quorumbench tune` may change", ..key("tune", Kind::Label { max: 64 }, "") };
 
-pub(in crate::spec) static FIGURES: Key = Key {
+pub(in crate::spec) static METRICS: Key = Key {
     section: "question",
     usual_name: Some("metrics"),
     doc: "one to three metrics that the answer reports; the first one decides the winner",
@@ -120,7 +120,7 @@ pub(in crate::spec) static NODE_LINK_KEYS: [&Key; 7] =
 
 /// All keys of a config, except those of its [lists](crate::spec::parsing::tables).
 pub(in crate::spec) fn all() -> impl Iterator<Item = &'static Key> + Clone {
-    point_keys().iter().copied().chain([&TUNE, &FIGURES, &BY, &REFERENCE, &SLO])
+    point_keys().iter().copied().chain([&TUNE, &METRICS, &BY, &REFERENCE, &SLO])
 }
 
 // A key must come after the keys that its condition depends on.
@@ -503,8 +503,8 @@ pub(in crate::spec) fn built_in() -> Vec<&'static Key> {
 fn is_coordinate(name: &str, keys: &[&Key]) -> bool {
     let is_key = keys.iter().any(|key| key.coordinate == name || key.section == name);
     // A protocol may have a setting such as `p1`, although that is also a percentile.
-    let is_figure = Figure::named(name).is_some_and(|figure| figure.listed() == figure);
-    is_key || OTHER_COORDINATES.contains(&name) || is_top_level(name) || is_figure
+    let is_metric = Metric::named(name).is_some_and(|metric| metric.listed() == metric);
+    is_key || OTHER_COORDINATES.contains(&name) || is_top_level(name) || is_metric
 }
 
 /// Coordinates that faults and results add, the keys of a question, and the columns of tables and exports.
@@ -517,7 +517,7 @@ const OTHER_COORDINATES: &[&str] = &[
 /// Returns whether a config has a key or table of this name, whatever its protocols.
 pub(crate) fn is_top_level(name: &str) -> bool {
     let is_named = |key: &&Key| if key.section.is_empty() { key.name == name } else { key.section == name };
-    built_in().iter().chain(&[&TUNE, &FIGURES]).any(is_named) || ["faults", "links", "disks"].contains(&name)
+    built_in().iter().chain(&[&TUNE, &METRICS]).any(is_named) || ["faults", "links", "disks"].contains(&name)
 }
 
 /// Names of the sections, in the table's order.

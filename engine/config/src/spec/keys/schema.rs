@@ -3,10 +3,10 @@
 use serde_json::{Map, Value as Json, json};
 
 use crate::sorting::InsertAll;
-use crate::spec::figures::Figure;
 use crate::spec::keys::key::Key;
 use crate::spec::keys::value::{AUTO, Kind};
 use crate::spec::keys::{self, point_keys};
+use crate::spec::metrics::Metric;
 use crate::spec::parsing::document::{ALIASES, LISTS};
 
 /// Returns a JSON Schema of a config with every key's documentation, default and allowed values. It is draft 7, which TOML
@@ -24,13 +24,13 @@ pub fn config_schema() -> Json {
     let names: Vec<_> = axes.flat_map(|key| [key.full(), key.coordinate.to_owned()]).collect();
     let tuned = json!({"type": "array", "minItems": 1, "items": {"enum": names}});
     root["properties"]["tune"] = with(tuned, "description", keys::TUNE.doc);
-    let mut figures: Vec<&str> = Figure::all().map(|figure| figure.name).collect();
-    figures.extend(Figure::all().filter(|figure| figure.label() != figure.name).map(Figure::label));
+    let mut metrics: Vec<&str> = Metric::all().map(|metric| metric.name).collect();
+    metrics.extend(Metric::all().filter(|metric| metric.label() != metric.name).map(Metric::label));
     let pattern = "@|^(count|per-command)[.]|(^|-)p[0-9]{1,2}([.][0-9]+)?$";
-    let figures = json!({"anyOf": [{"enum": figures}, {"type": "string", "pattern": pattern}]});
+    let metrics = json!({"anyOf": [{"enum": metrics}, {"type": "string", "pattern": pattern}]});
     let text = json!({"type": "string"});
     for (key, item) in
-        [(&keys::FIGURES, figures), (&keys::BY, text.clone()), (&keys::REFERENCE, text.clone()), (&keys::SLO, text)]
+        [(&keys::METRICS, metrics), (&keys::BY, text.clone()), (&keys::REFERENCE, text.clone()), (&keys::SLO, text)]
     {
         let list = json!({"anyOf": [item, {"type": "array", "items": item}]});
         root["properties"][key.section]["properties"][key.name] = with(list, "description", key.doc);

@@ -66,7 +66,7 @@ pub(in crate::spec) fn read(
             }
             match written {
                 written if std::ptr::eq(written.key, &raw const keys::TUNE) => tuned = tune::read(written)?,
-                written if written.key.section == keys::FIGURES.section => question.read(written)?,
+                written if written.key.section == keys::METRICS.section => question.read(written)?,
                 written if written.key.section == faults::LIST.name && !has_all_faults => {}
                 written if written.key.section == faults::LIST.name => faults::set(&mut faults, &written)?,
                 written if is_replaced(&written) => {}
@@ -152,7 +152,7 @@ fn settings(
     notes.extend(workloads::pass_over_modes(&mut settings, is_overridden));
     notes.extend(given_as(&keys::YCSB).filter(|_| !is_resolved).and_then(hidden_file));
     let counter = keys::position(&keys::INSTRUCTIONS);
-    if given[counter].is_none() && question.figures.iter().any(|figure| figure.is_counted()) {
+    if given[counter].is_none() && question.metrics.iter().any(|metric| metric.is_counted()) {
         settings[counter] = vec![Value::Choice(CounterName::Auto.name())];
         expand::reset_if_idle(&keys::INSTRUCTIONS, &mut settings);
     }

@@ -1,4 +1,4 @@
-//! The table `[question]`: the figures that a config asks for, the axes by which it compares them, and its SLO.
+//! The table `[question]`: the metrics that a config asks for, the axes by which it compares them, and its SLO.
 
 use quorumbench_node::settings::quoting::brief;
 use quorumbench_node::settings::units::duration_ns;
@@ -6,9 +6,9 @@ use serde_json::{Map, Value as Json};
 use toml::de::{DeTable, DeValue};
 
 use crate::sorting::InsertAll;
-use crate::spec::figures::Figure;
-use crate::spec::figures::percentiles::percentile_help;
 use crate::spec::keys::value::Value;
+use crate::spec::metrics::Metric;
+use crate::spec::metrics::percentiles::percentile_help;
 use crate::spec::parsing::document::own_name;
 use crate::spec::parsing::error::{Complaint, SpecError, nearest};
 use crate::spec::parsing::scalar::scalar;
@@ -16,13 +16,13 @@ use crate::spec::parsing::tables::Written;
 use crate::spec::parsing::tune::axis;
 use crate::spec::{faults, keys};
 
-/// Most figures of a question.
-pub const MAX_FIGURES: usize = 3;
+/// Most metrics of a question.
+pub const MAX_METRICS: usize = 3;
 
 /// The question of a config. An empty list leaves that part to the program.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Question {
-    pub figures: Vec<Figure>,
+    pub metrics: Vec<Metric>,
     /// Coordinates: first those that are compared, then those that make the rows of the answer.
     pub by: Vec<Vec<String>>,
     pub reference: Vec<Reference>,
@@ -62,9 +62,9 @@ impl Question {
     /// Returns the question in a resolved spec.
     pub fn in_resolved(spec: &Json) -> Self {
         let words =
-            |key: &str| spec[keys::FIGURES.section][key].as_array().into_iter().flatten().filter_map(Json::as_str);
+            |key: &str| spec[keys::METRICS.section][key].as_array().into_iter().flatten().filter_map(Json::as_str);
         Self {
-            figures: words(keys::FIGURES.name).filter_map(Figure::named).collect(),
+            metrics: words(keys::METRICS.name).filter_map(Metric::named).collect(),
             by: words(keys::BY.name).map(|axes| axes.split('+').map(str::to_owned).collect()).collect(),
             reference: words(keys::REFERENCE.name).filter_map(|text| Reference::parse(text).ok()).collect(),
             slo: words(keys::SLO.name).map(str::to_owned).collect(),
@@ -87,28 +87,28 @@ impl Question {
             self.slo = items.iter().map(condition).collect::<Result<_, _>>()?;
             return Ok(());
         }
-        let is_figures = key.name == keys::FIGURES.name;
+        let is_metrics = key.name == keys::METRICS.name;
         let is_reference = key.name == keys::REFERENCE.name;
-        if is_figures && items.len() > MAX_FIGURES {
+        if is_metrics && items.len() > MAX_METRICS {
             let complaint = Complaint::new(format!("names {} metrics", items.len()));
-            return Err(source.error_of(key, &at, complaint.help(format!("it takes up to {MAX_FIGURES}"))));
+            return Err(source.error_of(key, &at, complaint.help(format!("it takes up to {MAX_METRICS}"))));
         }
         let mut read = Self::default();
         for (item, at) in items {
             let added = match item.as_str() {
-                Some(name) if is_figures => read.add_figure(name),
+                Some(name) if is_metrics => read.add_metric(name),
                 Some(text) if is_reference => Reference::parse(text).map(|reference| read.reference.push(reference)),
                 Some(names) => read.add_axes(names),
                 None => Err(Complaint::new("takes names in quotes")),
             };
             added.map_err(|complaint| source.error_of(key, &at, complaint))?;
         }
-        if is_figures {
-            // A reference is of the first figure that it was written for.
-            if !self.figures.is_empty() && self.figures.first() != read.figures.first() {
+        if is_metrics {
+            // A reference is of the first metric that it was written for.
+            if !self.metrics.is_empty() && self.metrics.first() != read.metrics.first() {
                 self.reference.clear();
             }
-            self.figures = read.figures;
+            self.metrics = read.metrics;
         } else if is_reference {
             self.reference = read.reference;
         } else {
@@ -119,11 +119,11 @@ impl Question {
 
     /// Returns the keys that are set, with their lists.
     pub(in crate::spec) fn table(&self) -> Map<String, Json> {
-        let figures: Vec<&str> = self.figures.iter().map(|figure| figure.name).collect();
+        let metrics: Vec<&str> = self.metrics.iter().map(|metric| metric.name).collect();
         let by: Vec<String> = self.by.iter().map(|axes| axes.join("+")).collect();
         let reference = self.reference.iter().map(|reference| reference.text.as_str()).collect();
         let lists = [
-            (keys::FIGURES.name, Json::from(figures)),
+            (keys::METRICS.name, Json::from(metrics)),
             (keys::BY.name, by.into()),
             (keys::REFERENCE.name, reference),
             (keys::SLO.name, self.slo.clone().into()),
@@ -131,14 +131,14 @@ impl Question {
         lists.into_iter().filter(|(_, list)| list[0].is_string()).map(|(key, list)| (key.to_owned(), list)).insert_all()
     }
 
-    fn add_figure(&mut self, name: &str) -> Result<(), Complaint> {
+    fn add_metric(&mut self, name: &str) -> Result<(), Complaint> {
         let unknown =
-            || Complaint::new(format!("names `{}`, which is not a metric", brief(name))).help(figure_help(name));
-        let figure = Figure::named(name).ok_or_else(unknown)?;
-        if self.figures.contains(&figure) {
-            return Err(twice(figure.name));
+            || Complaint::new(format!("names `{}`, which is not a metric", brief(name))).help(metric_help(name));
+        let metric = Metric::named(name).ok_or_else(unknown)?;
+        if self.metrics.contains(&metric) {
+            return Err(twice(metric.name));
         }
-        self.figures.push(figure);
+        self.metrics.push(metric);
         Ok(())
     }
 
@@ -161,12 +161,12 @@ fn twice(name: &str) -> Complaint {
     Complaint::new(format!("names `{name}` twice")).help("leave one of them out")
 }
 
-/// Suggests a figure for an unknown name.
-pub fn figure_help(name: &str) -> String {
+/// Suggests a metric for an unknown name.
+pub fn metric_help(name: &str) -> String {
     if let Some(help) = percentile_help(name) {
         return help;
     }
-    let near = nearest(name, Figure::all().map(|figure| figure.name).chain(["downtime"]))
+    let near = nearest(name, Metric::all().map(|metric| metric.name).chain(["downtime"]))
         .map(|near| format!("did you mean `{near}`? "));
     let near = if name.to_lowercase().contains("latency") {
         Some("latencies are `p50`, `p99` and `max`; ".into())
@@ -179,14 +179,14 @@ pub fn figure_help(name: &str) -> String {
 /// Returns whether an override sets a key of the question.
 pub fn is_of_question(set: &str) -> bool {
     let name = set.split('=').next().unwrap_or_default().trim();
-    let name = own_name(keys::FIGURES.section, name.strip_prefix("question.").unwrap_or(name));
-    [&keys::FIGURES, &keys::BY, &keys::REFERENCE, &keys::SLO].iter().any(|key| key.name == name)
+    let name = own_name(keys::METRICS.section, name.strip_prefix("question.").unwrap_or(name));
+    [&keys::METRICS, &keys::BY, &keys::REFERENCE, &keys::SLO].iter().any(|key| key.name == name)
 }
 
 /// Returns a config without its question, for builds that do not know the table.
 pub fn without_question(config: &str) -> String {
     let Ok(document) = DeTable::parse(config) else { return config.to_owned() };
-    let Some((name, table)) = document.get_ref().get_key_value(keys::FIGURES.section) else { return config.to_owned() };
+    let Some((name, table)) = document.get_ref().get_key_value(keys::METRICS.section) else { return config.to_owned() };
     let entries = table.get_ref().as_table().into_iter().flatten();
     let mut spans: Vec<_> = entries.map(|(key, value)| key.span().start..value.span().end).collect();
     spans.push(name.span().start..table.span().end.max(name.span().end));
@@ -215,7 +215,7 @@ mod tests {
             "[question]\nfigures = ['No_Service', 'p99']\nby = 'rate'\nreference = ['rate=5: 2ms']\nslo = 'p99<5ms'";
         let spec = parse(text, &["question.by=cluster.protocol + replicas,load.rate"]).expect("valid");
         let question = Question::in_resolved(&spec.resolved());
-        assert_eq!(question.figures, ["no-service", "p99"].map(Figure::known));
+        assert_eq!(question.metrics, ["no-service", "p99"].map(Metric::known));
         assert_eq!(question.slo().as_deref(), Some("p99<5ms"));
         assert_eq!(question.by, [vec!["protocol", "replicas"], vec!["rate"]]);
         assert_eq!(Spec::from_resolved(&spec.resolved(), "manifest.json").as_ref(), Ok(&spec));

@@ -8,10 +8,10 @@ use std::time::Duration;
 
 use quorumbench_config::bundled::configs;
 use quorumbench_config::spec::checks::conflict::{Conflict, excluded};
-use quorumbench_config::spec::figures::Requirement;
-use quorumbench_config::spec::figures::Scale::{Number, Share};
-use quorumbench_config::spec::figures::{Figure, Needs, Table, less};
 use quorumbench_config::spec::keys::{BYZANTINE, ELECTION_TIMEOUT, PROTOCOL, REPLICAS, SNAPSHOT_BASIS, SNAPSHOT_SLOTS};
+use quorumbench_config::spec::metrics::Requirement;
+use quorumbench_config::spec::metrics::Scale::{Number, Share};
+use quorumbench_config::spec::metrics::{Metric, Needs, Table, less};
 use quorumbench_config::spec::settings::byzantine::ByzantineName;
 use quorumbench_config::spec::{Point, duration_text};
 use quorumbench_config::spec::{ProtocolInfo, Role};
@@ -43,7 +43,7 @@ pub static FAMILY: Family = Family {
         title: "Blocks and forks",
         legend: &[],
         needs: Needs::Own(&IS_ITS),
-        figures: FIGURES,
+        metrics: METRICS,
     }],
     title: "Proof of work",
     warning_kinds: WARNING_KINDS,
@@ -62,7 +62,7 @@ static INFO: ProtocolInfo = ProtocolInfo {
 const IS_ITS: Requirement = Requirement { text: "cluster.protocol \"nakamoto\"", is_met: is_its };
 
 #[rustfmt::skip]
-const FIGURES: &[Figure] = &[
+const METRICS: &[Metric] = &[
     less("stale-blocks", "/forks/stale_blocks", Share, "share of published blocks that are not in the final chain")
         .rank(0).compared().theory("/forks/theory/stale_blocks"),
     less("liar-share", "/forks/liar_share", Share, "share of the chain's blocks that replica 0 mined")

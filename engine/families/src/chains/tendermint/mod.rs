@@ -8,10 +8,10 @@ use cryptography::Keys;
 use quorumbench_config::bundled::configs;
 use quorumbench_config::spec::Point;
 use quorumbench_config::spec::checks::conflict::excluded;
-use quorumbench_config::spec::figures::Requirement;
-use quorumbench_config::spec::figures::Scale::Number;
-use quorumbench_config::spec::figures::{Figure, Needs, Table, less, more};
 use quorumbench_config::spec::keys::{GROUPS, PROTOCOL};
+use quorumbench_config::spec::metrics::Requirement;
+use quorumbench_config::spec::metrics::Scale::Number;
+use quorumbench_config::spec::metrics::{Metric, Needs, Table, less, more};
 use quorumbench_config::spec::settings::byzantine::ByzantineName;
 use quorumbench_config::spec::{ProtocolInfo, Role};
 use quorumbench_harness::check::witness::WitnessViolation;
@@ -42,7 +42,7 @@ pub static FAMILY: Family = Family {
         title: "Heights of Tendermint",
         legend: &[],
         needs: Needs::Own(&IS_ITS),
-        figures: FIGURES,
+        metrics: METRICS,
     }],
     title: "Proof of stake",
     main: &["throughput", "p50", "heights"],
@@ -62,7 +62,7 @@ static INFO: ProtocolInfo = ProtocolInfo {
 const IS_ITS: Requirement = Requirement { text: "cluster.protocol \"tendermint\"", is_met: is_its };
 
 #[rustfmt::skip]
-const FIGURES: &[Figure] = &[
+const METRICS: &[Metric] = &[
     more("heights", "/heights/per_s", Number, "blocks decided per second").rank(0).compared(),
     less("height-rounds", "/heights/rounds", Number, "mean consensus rounds per block").rank(0),
     less("height-messages", "/heights/messages", Number, "proposals and votes per block")

@@ -10,8 +10,8 @@ pub(super) fn convergence(nodes: usize, trials: &[Trial]) -> Convergence {
     let over = |of: fn(&Trial) -> f64| spread(trials.iter().map(of).collect());
     let some = |of: fn(&Trial) -> Option<f64>| Spread::of(trials.iter().filter_map(of).collect());
     let restored = |of: fn(&Trial) -> Option<Reached>| {
-        let over = |figure: fn(Reached) -> u64| {
-            Spread::of(trials.iter().filter_map(of).map(|reached| figure(reached) as f64).collect())
+        let over = |metric: fn(Reached) -> u64| {
+            Spread::of(trials.iter().filter_map(of).map(|reached| metric(reached) as f64).collect())
         };
         Some(Restored { rounds: over(|reached| reached.rounds)?, bytes: over(|reached| reached.bytes)? })
     };
@@ -47,8 +47,8 @@ pub(super) fn convergence(nodes: usize, trials: &[Trial]) -> Convergence {
     }
 }
 
-fn by_update(trial: &Trial, figure: u64) -> f64 {
-    figure as f64 / trial.updates.max(1) as f64
+fn by_update(trial: &Trial, metric: u64) -> f64 {
+    metric as f64 / trial.updates.max(1) as f64
 }
 
 fn spread(values: Vec<f64>) -> Spread {

@@ -40,7 +40,7 @@ fn mean_round(trial: &EpidemicTrial, parts: u64, arrivals: u64) -> Option<f64> {
 }
 
 /// Combines the figures of all updates; `None` if there are none.
-pub(super) fn figures(all: &[Arrivals]) -> Option<Newcomers> {
+pub(super) fn metrics(all: &[Arrivals]) -> Option<Newcomers> {
     Some(Newcomers {
         coverage: Spread::of(all.iter().map(|each| each.coverage).collect())?,
         wait: Spread::of(all.iter().filter_map(|each| each.wait).collect()),

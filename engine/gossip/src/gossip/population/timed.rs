@@ -1,7 +1,7 @@
 //! The times and bytes of epidemics.
 
 use quorumbench_config::sorting::SharedSort;
-use quorumbench_config::spec::figures::Figure;
+use quorumbench_config::spec::metrics::Metric;
 use quorumbench_harness::results::Spread;
 use quorumbench_protocols::Head;
 use quorumbench_protocols::gossip::Interest;
@@ -51,7 +51,7 @@ impl Timed {
             TimeToShare {
                 ns: over(&|trial| trial.share_ns[share]).filter(|_| reached >= 0.5),
                 reached,
-                unfinished: if reached < Figure::MIN_FINISHED { trials.len() - count } else { 0 },
+                unfinished: if reached < Metric::MIN_FINISHED { trials.len() - count } else { 0 },
             }
         });
         Self {

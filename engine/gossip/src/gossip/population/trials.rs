@@ -237,7 +237,7 @@ impl<'a> Tally<'a> {
             control: (self.gossip.style == Style::Plumtree).then(|| spread(by_node(|kept| kept.control))),
             updates: self.gossip.count_digests.then_some(updates),
             digests: self.gossip.has_digests().then(|| spread(by_node(|kept| kept.digests))),
-            newcomers: newcomers::figures(&self.newcomers),
+            newcomers: newcomers::metrics(&self.newcomers),
             split: self.gossip.is_partial().then_some(self.split),
             curve: self.curve(),
             theory: theory::of(self.nodes, self.gossip, traffic.mean),

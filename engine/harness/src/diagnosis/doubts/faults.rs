@@ -2,7 +2,7 @@
 
 use quorumbench_config::fault_kinds::{FaultEffect, FaultInfo, FaultName, FaultText};
 use quorumbench_config::sorting::SharedSort;
-use quorumbench_config::spec::figures::Figure;
+use quorumbench_config::spec::metrics::Metric;
 use quorumbench_config::text::{joined, rate_text, time_text};
 use quorumbench_node::measure::{MIN_WAIT_NS, Outage};
 use serde::Deserialize;
@@ -93,7 +93,7 @@ pub(super) fn dead_client(result: &PointRecord) -> Option<Found> {
 }
 
 pub(super) fn not_caught_up(line: &Json) -> Option<Found> {
-    let is_behind = Figure::known("caught-up").rank_value(line)?.is_infinite();
+    let is_behind = Metric::known("caught-up").rank_value(line)?.is_infinite();
     is_behind.then(|| Found { size: None, text: "a replica had not caught up when the run ended".into() })
 }
 

@@ -1,6 +1,6 @@
-//! A row of the table of warnings: a warning, a loss or a violation, and what it does to the figures of its point.
+//! A row of the table of warnings: a warning, a loss or a violation, and what it does to the metrics of its point.
 
-use quorumbench_config::spec::figures::Figure;
+use quorumbench_config::spec::metrics::Metric;
 use quorumbench_config::text::thousands;
 use serde::Deserialize;
 use serde_json::Value as Json;
@@ -12,7 +12,7 @@ use crate::results::{FaultLine, PointRecord, PointWarning};
 /// A kind of warning.
 #[expect(clippy::struct_excessive_bools, reason = "each is a property of its own")]
 pub struct WarningKind {
-    /// The code of the warning, or the name of the figure that counts the loss or violation.
+    /// The code of the warning, or the name of the metric that counts the loss or violation.
     pub code: &'static str,
     pub source: Source,
     /// `None` unless a point with commands gets it by a rule of its own.
@@ -20,13 +20,13 @@ pub struct WarningKind {
     pub meaning: &'static str,
     pub(super) remedy: &'static str,
     pub severity: WarningSeverity,
-    /// A few words for the figures that it reaches.
+    /// A few words for the metrics that it reaches.
     pub mark: &'static str,
     /// True if candidates still compare when each has at least half as much of it.
     pub compares_if_shared: bool,
-    /// The figures that measure it. It does not reach them, and a limit on one of them allows it.
+    /// The metrics that measure it. It does not reach them, and a limit on one of them allows it.
     pub measured_by: &'static [&'static str],
-    pub(super) reaches: fn(&Json, Figure) -> bool,
+    pub(super) reaches: fn(&Json, Metric) -> bool,
     pub telling: Telling,
     /// True if it breaks a safety property, which an answer reports before anything else.
     pub breaks_safety: bool,
@@ -58,21 +58,21 @@ pub enum Source {
     /// A count of losses or violations above zero, and the place of the count that it is a part of.
     LossOrViolation(Option<&'static str>),
     Line(fn(&Json) -> Option<Found>),
-    /// The figures that it reaches, and nothing else.
-    Figure,
+    /// The metrics that it reaches, and nothing else.
+    Metric,
     /// A source for sentences only.
     Commands(fn(&PointRecord) -> Option<Found>),
 }
 
-/// The effect of a warning on a figure. Reports, `compare` and `history` mark all but the first.
+/// The effect of a warning on a metric. Reports, `compare` and `history` mark all but the first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum WarningSeverity {
     Note,
-    /// The figure does not win.
+    /// The metric does not win.
     Doubtful,
-    /// The figure may be worse than the protocol is, so no candidate wins against it either. A limit that it keeps is kept.
+    /// The metric may be worse than the protocol is, so no candidate wins against it either. A limit that it keeps is kept.
     Disturbing,
-    /// The figure may look better than the service was. It does not compete, and keeps no limit.
+    /// The metric may look better than the service was. It does not compete, and keeps no limit.
     Failing,
 }
 
@@ -103,19 +103,19 @@ pub const fn stall(cause: StallCause, meaning: &'static str, remedy: &'static st
     WarningKind { source: Source::Stall(cause), ..warning(cause.code(), meaning, remedy) }.told("").of_overload()
 }
 
-/// Describes a loss or violation by the figures that measure it. The first of them counts it.
+/// Describes a loss or violation by the metrics that measure it. The first of them counts it.
 pub const fn loss_or_violation(
-    figures: &'static [&'static str],
+    metrics: &'static [&'static str],
     whole: Option<&'static str>,
     mark: &'static str,
 ) -> WarningKind {
-    found(figures[0], Source::LossOrViolation(whole))
+    found(metrics[0], Source::LossOrViolation(whole))
         .marks(WarningSeverity::Failing, mark)
         .unless_shared()
-        .measured_by(figures)
+        .measured_by(metrics)
 }
 
-/// Describes a warning that is found in the figures of a line, and told.
+/// Describes a warning that is found in the metrics of a line, and told.
 pub const fn found(code: &'static str, source: Source) -> WarningKind {
     WarningKind {
         code,
@@ -149,7 +149,7 @@ impl WarningKind {
         Self { rule: Some(Rule::ForEach(rule)), ..self }
     }
 
-    /// Sets the effect on a point, and the words beside its figures. Without this, a warning is a note.
+    /// Sets the effect on a point, and the words beside its metrics. Without this, a warning is a note.
     pub const fn marks(self, severity: WarningSeverity, mark: &'static str) -> Self {
         Self { severity, mark, ..self }
     }
@@ -167,7 +167,7 @@ impl WarningKind {
         Self { measured_by, ..self }
     }
 
-    pub const fn reaches(self, reaches: fn(&Json, Figure) -> bool) -> Self {
+    pub const fn reaches(self, reaches: fn(&Json, Metric) -> bool) -> Self {
         Self { reaches, ..self }
     }
 
@@ -227,7 +227,7 @@ impl WarningKind {
             Source::Stall(cause) => warned(stored_stall(line, cause).map(|stall| stall.longest_ns as f64)),
             Source::LossOrViolation(_) => self.counted(std::slice::from_ref(line)),
             Source::Line(find) => find(line),
-            Source::Figure => Some(Found { size: None, text: self.mark.into() }),
+            Source::Metric => Some(Found { size: None, text: self.mark.into() }),
             Source::Commands(_) => None,
         }
     }
@@ -235,11 +235,11 @@ impl WarningKind {
     /// Returns the sum of a loss or violation in these lines.
     pub fn counted(&self, lines: &[Json]) -> Option<Found> {
         let Source::LossOrViolation(whole) = self.source else { return None };
-        let figure = Figure::known(self.code);
-        let size = Some(lines.iter().filter_map(|line| figure.of(line)).sum::<f64>()).filter(|&sum| sum > 0.0)?;
+        let metric = Metric::known(self.code);
+        let size = Some(lines.iter().filter_map(|line| metric.of(line)).sum::<f64>()).filter(|&sum| sum > 0.0)?;
         let whole = whole.map(|place| lines.iter().filter_map(|line| line.pointer(place)?.as_f64()).sum::<f64>());
         let whole = whole.map(|whole| format!(" of {}", thousands(whole))).unwrap_or_default();
-        Some(Found { size: Some(size), text: format!("{}: {}{whole}", figure.definition, figure.text(size)) })
+        Some(Found { size: Some(size), text: format!("{}: {}{whole}", metric.definition, metric.text(size)) })
     }
 }
 

@@ -1,6 +1,6 @@
-//! Decides whether a figure can be believed. Answers, tables, reports, limits, `tune`, `compare` and `history` all ask [`doubts`].
+//! Decides whether a metric can be believed. Answers, tables, reports, limits, `tune`, `compare` and `history` all ask [`doubts`].
 
-use quorumbench_config::spec::figures::Figure;
+use quorumbench_config::spec::metrics::Metric;
 use serde_json::Value as Json;
 
 use crate::diagnosis::rules::generator::is_mostly_lag;
@@ -22,7 +22,7 @@ pub(crate) use table::FAMILY_WARNINGS;
 pub(crate) use table::HAD_ERRORS;
 pub use table::{ENDLESS, FLAGGED, LOWER_BOUNDS, POLLED, is_cut_short, named, warning_kinds};
 
-/// A warning that reaches a figure.
+/// A warning that reaches a metric.
 #[derive(Clone)]
 pub struct Doubt {
     pub kind: &'static WarningKind,
@@ -32,16 +32,16 @@ pub struct Doubt {
     pub share: f64,
 }
 
-/// Returns the doubts about a figure in the repetitions of a point, the gravest first; without a figure, those about any.
-pub fn doubts(lines: &[Json], figure: Option<Figure>) -> Vec<Doubt> {
+/// Returns the doubts about a metric in the repetitions of a point, the gravest first; without a metric, those about any.
+pub fn doubts(lines: &[Json], metric: Option<Metric>) -> Vec<Doubt> {
     // Counts have a run of their own, which no warning of the measured one reaches.
-    if figure.is_some_and(Figure::is_counted) {
+    if metric.is_some_and(Metric::is_counted) {
         return Vec::new();
     }
     let doubt = |kind: &'static WarningKind| {
-        let reaches = |line: &&Json| match figure {
-            Some(figure) => !kind.measured_by.contains(&figure.name) && (kind.reaches)(line, figure),
-            None => !matches!(kind.source, Source::Figure),
+        let reaches = |line: &&Json| match metric {
+            Some(metric) => !kind.measured_by.contains(&metric.name) && (kind.reaches)(line, metric),
+            None => !matches!(kind.source, Source::Metric),
         };
         let found: Vec<Found> = lines.iter().filter(reaches).filter_map(|line| kind.find(line)).collect();
         // Fewer late repetitions leave the median among the others.
@@ -54,21 +54,21 @@ pub fn doubts(lines: &[Json], figure: Option<Figure>) -> Vec<Doubt> {
 }
 
 /// Returns the doubts that come from stored warnings. A loss or violation is a result, and no doubt about the measurement.
-pub fn warned(lines: &[Json], figure: Option<Figure>) -> Vec<Doubt> {
-    doubts(lines, figure).into_iter().filter(|doubt| doubt.kind.is_stored()).collect()
+pub fn warned(lines: &[Json], metric: Option<Metric>) -> Vec<Doubt> {
+    doubts(lines, metric).into_iter().filter(|doubt| doubt.kind.is_stored()).collect()
 }
 
-/// Returns the first doubt for which a figure keeps no limit, in an SLO that limits these figures.
-pub fn failing(lines: &[Json], figure: Figure, limited: &[Figure]) -> Option<Doubt> {
-    doubts(lines, Some(figure)).into_iter().find(|doubt| doubt.fails(figure, limited))
+/// Returns the first doubt for which a metric keeps no limit, in an SLO that limits these metrics.
+pub fn failing(lines: &[Json], metric: Metric, limited: &[Metric]) -> Option<Doubt> {
+    doubts(lines, Some(metric)).into_iter().find(|doubt| doubt.fails(metric, limited))
 }
 
 impl Doubt {
-    /// Returns whether a figure with this doubt keeps no limit. A condition such as `errors<10` allows what its figure measures.
-    pub fn fails(&self, figure: Figure, limited: &[Figure]) -> bool {
+    /// Returns whether a metric with this doubt keeps no limit. A condition such as `errors<10` allows what its metric measures.
+    pub fn fails(&self, metric: Metric, limited: &[Metric]) -> bool {
         let is_allowed = limited.iter().any(|limited| self.kind.measured_by.contains(&limited.name));
-        // The figures of a fault measure just the service that it cost.
-        let is_measured = figure.is_of_faults() && self.kind.is_of_overload;
+        // The metrics of a fault measure just the service that it cost.
+        let is_measured = metric.is_of_faults() && self.kind.is_of_overload;
         self.kind.severity == WarningSeverity::Failing && !is_allowed && !is_measured
     }
 

@@ -3,7 +3,7 @@
 use std::fmt::Write as _;
 
 use quorumbench_config::sorting::SharedSort;
-use quorumbench_config::spec::figures::Figure;
+use quorumbench_config::spec::metrics::Metric;
 use quorumbench_config::text::{joined, table_cell};
 
 use super::kind::{Source, WarningKind, WarningSeverity};
@@ -29,7 +29,7 @@ pub fn explanation(name: &str) -> Option<String> {
     Some(if kind.is_stored() {
         format!("{code}\n  meaning  {meaning}\n  effect   {effect}\n  remedy   {remedy}")
     } else {
-        format!("{code}\n  meaning  {}\n  effect   {effect}", Figure::known(code).definition)
+        format!("{code}\n  meaning  {}\n  effect   {effect}", Metric::known(code).definition)
     })
 }
 
@@ -48,7 +48,7 @@ pub fn page() -> String {
     }
     text += LOSSES_AND_VIOLATIONS;
     for kind in warning_kinds().filter(|kind| matches!(kind.source, Source::LossOrViolation(_))) {
-        let _ = writeln!(text, "| `{}` | {} | {} |", kind.code, Figure::known(kind.code).definition, effect(kind));
+        let _ = writeln!(text, "| `{}` | {} | {} |", kind.code, Metric::known(kind.code).definition, effect(kind));
     }
     text
 }

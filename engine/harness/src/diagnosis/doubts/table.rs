@@ -3,7 +3,7 @@
 
 use quorumbench_config::fault_kinds::FaultEffect;
 use quorumbench_config::installed::Installed;
-use quorumbench_config::spec::figures::{Figure, void};
+use quorumbench_config::spec::metrics::{Metric, void};
 use quorumbench_config::text::rate_text;
 use quorumbench_node::measure::Effect;
 use serde_json::Value as Json;
@@ -30,18 +30,18 @@ pub fn named(code: &str) -> Option<&'static WarningKind> {
     warning_kinds().find(|kind| kind.code == code)
 }
 
-/// The code of a figure that stands over a doubtful baseline, or leaves out the slowest cases.
+/// The code of a metric that stands over a doubtful baseline, or leaves out the slowest cases.
 pub const FLAGGED: &str = "flagged";
 /// The code of a CPU time that lacks the cost of many sleeps.
 pub const POLLED: &str = "polled";
 
-/// The codes of figures that are only lower bounds, because the run or the client gave up first.
+/// The codes of metrics that are only lower bounds, because the run or the client gave up first.
 pub const LOWER_BOUNDS: [&str; 2] = [ENDLESS, GIVEN_UP];
 /// The code of a downtime that lasted until the run ended.
 pub const ENDLESS: &str = "endless";
 const GIVEN_UP: &str = "given_up";
 
-/// The figures that count commands without a result.
+/// The metrics that count commands without a result.
 pub const ERRORS: &[&str] = &["errors", "availability"];
 pub(crate) const HAD_ERRORS: &str = "had errors or timeouts";
 
@@ -58,7 +58,7 @@ const SERVICE: &[WarningKind] = &[
     found("minority", Line(faults::lacks_quorum)).marks(Doubtful, "lost the quorum").unless_shared().untold(),
     rules::overload::NO_MAJORITY,
     found("lasting_outage", Commands(faults::lasting_outage)),
-    found(ENDLESS, Source::Figure).marks(Failing, "down until the run ended").reaches(is_endless).untold(),
+    found(ENDLESS, Source::Metric).marks(Failing, "down until the run ended").reaches(is_endless).untold(),
     found("outage", Commands(faults::outage)),
     found("cut_off", Commands(faults::cut_off)),
     found("other_outage", Line(faults::other_outage)).of_overload(),
@@ -77,7 +77,7 @@ const SERVICE: &[WarningKind] = &[
     loss_or_violation(ERRORS, Some("/commands"), HAD_ERRORS).of_overload(),
     rules::unanswered::UNANSWERED,
     loss_or_violation(&["shed", "availability"], Some("/commands"), "rejected commands").of_overload(),
-    found(GIVEN_UP, Source::Figure).marks(Failing, "includes commands that failed or timed out").reaches(is_given_up).untold(),
+    found(GIVEN_UP, Source::Metric).marks(Failing, "includes commands that failed or timed out").reaches(is_given_up).untold(),
     loss_or_violation(&["unsettled"], None, "left transactions unsettled").of_overload(),
     found("fell", Commands(faults::fell)),
     found("stays_slow", Commands(faults::stays_slow)),
@@ -111,9 +111,9 @@ const MEASUREMENT: &[WarningKind] = &[
     rules::generator::GENERATOR_LIMITED,
     rules::generator::LATE,
     rules::limit_reached::LIMIT_REACHED,
-    found(FLAGGED, Source::Figure).marks(Failing, "unfinished trials, or a doubtful baseline").reaches(is_flagged).untold(),
-    found(POLLED, Source::Figure).marks(Doubtful, "lowered by polling").unless_shared().reaches(is_polled).untold(),
-    found("no_tail", Source::Figure).marks(Doubtful, "too few commands").reaches(lacks_tail).untold(),
+    found(FLAGGED, Source::Metric).marks(Failing, "unfinished trials, or a doubtful baseline").reaches(is_flagged).untold(),
+    found(POLLED, Source::Metric).marks(Doubtful, "lowered by polling").unless_shared().reaches(is_polled).untold(),
+    found("no_tail", Source::Metric).marks(Doubtful, "too few commands").reaches(lacks_tail).untold(),
 ];
 
 /// Warnings that change no verdict.
@@ -185,7 +185,7 @@ fn deposed(result: &PointRecord) -> Option<Found> {
 
 /// Finds a generator that limited throughput, or made up most of the median response time.
 fn late_generator(line: &Json) -> Option<Found> {
-    let why = PointWarning::text_in(line, GENERATOR_LIMITED).filter(|_| is_late(line, Figure::known("p50")))?;
+    let why = PointWarning::text_in(line, GENERATOR_LIMITED).filter(|_| is_late(line, Metric::known("p50")))?;
     let state = match Bottleneck::in_line(line) {
         Some(limit) if limit.name == "load.in_flight_limit" => "throttled by load.in_flight_limit",
         Some(limit) if limit.resource != Resource::Generator => "delayed",
@@ -194,34 +194,34 @@ fn late_generator(line: &Json) -> Option<Found> {
     Some(Found { size: None, text: format!("the load generator was {state}: {why}") })
 }
 
-/// Returns true if a figure of one repetition has one of the [`LOWER_BOUNDS`].
-pub fn is_cut_short(line: &Json, figure: Figure) -> bool {
-    is_endless(line, figure) || is_given_up(line, figure)
+/// Returns true if a metric of one repetition has one of the [`LOWER_BOUNDS`].
+pub fn is_cut_short(line: &Json, metric: Metric) -> bool {
+    is_endless(line, metric) || is_given_up(line, metric)
 }
 
 /// Returns true if so many commands were never answered that a percentile only tells when they were given up.
-fn is_given_up(line: &Json, figure: Figure) -> bool {
-    let all = if figure.percentile().is_none() { figure.commands(line) } else { line["commands"].as_u64() };
-    let beyond = figure.quantile().zip(all).map(|(quantile, all)| (1.0 - quantile) * all as f64);
-    beyond.zip(figure.errors(line)).is_some_and(|(beyond, errors)| errors as f64 > beyond)
+fn is_given_up(line: &Json, metric: Metric) -> bool {
+    let all = if metric.percentile().is_none() { metric.commands(line) } else { line["commands"].as_u64() };
+    let beyond = metric.quantile().zip(all).map(|(quantile, all)| (1.0 - quantile) * all as f64);
+    beyond.zip(metric.errors(line)).is_some_and(|(beyond, errors)| errors as f64 > beyond)
 }
 
-fn is_endless(line: &Json, figure: Figure) -> bool {
-    figure.has_lasted(line) || figure.name == "no-service" && line["longest_wait"]["is_lower_bound"] == true
+fn is_endless(line: &Json, metric: Metric) -> bool {
+    metric.has_lasted(line) || metric.name == "no-service" && line["longest_wait"]["is_lower_bound"] == true
 }
 
-fn is_flagged(line: &Json, figure: Figure) -> bool {
-    figure.doubted_if.and_then(|place| line.pointer(place)).is_some_and(|flag| *flag == true || flag.as_u64() > Some(0))
+fn is_flagged(line: &Json, metric: Metric) -> bool {
+    metric.doubted_if.and_then(|place| line.pointer(place)).is_some_and(|flag| *flag == true || flag.as_u64() > Some(0))
 }
 
-fn is_polled(line: &Json, figure: Figure) -> bool {
-    figure.place.ends_with("cpu_ns_per_command") && line["nodes"]["polled"] == true
+fn is_polled(line: &Json, metric: Metric) -> bool {
+    metric.place.ends_with("cpu_ns_per_command") && line["nodes"]["polled"] == true
 }
 
-fn lacks_tail(line: &Json, figure: Figure) -> bool {
-    figure
+fn lacks_tail(line: &Json, metric: Metric) -> bool {
+    metric
         .quantile()
-        .zip(figure.commands(line))
+        .zip(metric.commands(line))
         .is_some_and(|(quantile, count)| (1..commands_beyond(quantile, 1)).contains(&count))
 }
 
@@ -234,7 +234,7 @@ mod tests {
 
     #[test]
     fn an_unfinished_outage_without_a_fault_meets_no_limit_on_downtime() {
-        let downtime = Figure::known("downtime");
+        let downtime = Metric::known("downtime");
         for is_lower_bound in [false, true] {
             let line = json!({"timeline": {}, "longest_wait": {"length_ns": 600, "is_lower_bound": is_lower_bound}});
             assert_eq!(downtime.limited_value(&line), Some(600.0));

@@ -1,7 +1,7 @@
 //! A load generator that could not offer its load.
 
 use quorumbench_config::spec::Point;
-use quorumbench_config::spec::figures::{Figure, percentile_at};
+use quorumbench_config::spec::metrics::{Metric, percentile_at};
 use quorumbench_config::text::time_text;
 use serde_json::Value as Json;
 
@@ -35,7 +35,7 @@ pub(crate) const LATE: WarningKind = warning(
 .noise()
 .raised_by(late);
 
-/// Warns if figures show the load generator rather than the cluster: in an open loop when most of a response time is
+/// Warns if metrics show the load generator rather than the cluster: in an open loop when most of a response time is
 /// the generator's own delay, in a closed loop when a client thread has no time to spare. One thread both sends and
 /// receives, so late sends also mean late receipts.
 fn generator_limited(Repetition { point, measured, .. }: &Repetition<'_>) -> Option<String> {
@@ -85,13 +85,13 @@ fn busy_client(point: &Point, measured: &Measured) -> Option<String> {
 /// Largest share of the window that a client thread may wait for a core; about the same share of answers is received late.
 const MAX_CORE_WAIT: f64 = 0.1;
 
-/// Returns whether the generator's delay reaches a figure.
-pub(crate) fn is_late(line: &Json, figure: Figure) -> bool {
+/// Returns whether the generator's delay reaches a metric.
+pub(crate) fn is_late(line: &Json, metric: Metric) -> bool {
     let is_lag = |key: &str| {
         let lag_ns = percentile_at(line, &format!("/send_lag_ns/{key}"));
-        is_mostly_lag(figure.of(line).unwrap_or(0.0) as u64, lag_ns.unwrap_or(0))
+        is_mostly_lag(metric.of(line).unwrap_or(0.0) as u64, lag_ns.unwrap_or(0))
     };
-    let overall = figure.operation().map_or(figure, |(_, overall)| Figure::known(overall));
+    let overall = metric.operation().map_or(metric, |(_, overall)| Metric::known(overall));
     line["axes"]["arrival"] == "closed" || overall.percentile().is_some_and(is_lag)
 }
 

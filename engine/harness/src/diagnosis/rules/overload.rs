@@ -15,7 +15,7 @@ pub const OVERLOADED: WarningKind = warning(
     LESS_LOAD,
 )
 .marks(WarningSeverity::Failing, warnings::OVERLOADED)
-.reaches(|_, figure| figure.name != "throughput")
+.reaches(|_, metric| metric.name != "throughput")
 .of_overload()
 .noise()
 .after(FaultLine::loses_side)

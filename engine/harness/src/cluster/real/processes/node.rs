@@ -84,7 +84,7 @@ fn serve(assignment: Assignment<'_>, outlet: &Outlet, mut inlet: Inlet) -> Resul
         loops::join(loops::spawn(name, setup.cpus, body))?.node.report()
     } else {
         if let Some(live) = shared.control.live.clone() {
-            publish(SHOW_FIGURES, outlet.clone(), move |outlet| outlet.send(&ToConductor::Seen(live.read())))?;
+            publish(SHOW_METRICS, outlet.clone(), move |outlet| outlet.send(&ToConductor::Seen(live.read())))?;
         }
         loops::join(loops::spawn(
             name,
@@ -142,7 +142,7 @@ fn obey(mut inlet: Inlet, shared: Arc<Shared>) -> io::Result<()> {
 }
 
 /// Time between two updates of a client's live counters.
-const SHOW_FIGURES: Duration = Duration::from_millis(100);
+const SHOW_METRICS: Duration = Duration::from_millis(100);
 /// Time between two updates of a replica's status, about as often as the conductor checks it.
 const SHOW: Duration = Duration::from_millis(5);
 

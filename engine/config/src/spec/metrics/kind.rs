@@ -1,11 +1,11 @@
-//! Kinds of results, and the tables in which their figures are shown.
+//! Kinds of results, and the tables in which their metrics are shown.
 
 use serde_json::Value as Json;
 
-use super::figure::Figure;
+use super::metric::Metric;
 use crate::spec::settings::point::Point;
 
-/// The experiments whose results have the same figures.
+/// The experiments whose results have the same metrics.
 #[derive(Debug)]
 pub struct ResultKind {
     /// The key that only result lines of this kind have. Where there are trials, it holds their number.
@@ -18,13 +18,13 @@ pub struct ResultKind {
     pub benchmark: &'static str,
     /// Returns the reason if a line has no valid result.
     pub void: fn(&Json) -> Option<&'static str>,
-    /// Figures for a config without a question, the most telling first.
+    /// Metrics for a config without a question, the most telling first.
     pub main: &'static [&'static str],
-    /// Figures that the progress of a run shows.
+    /// Metrics that the progress of a run shows.
     pub progress: &'static [&'static str],
-    /// The figure that `tune` optimises.
+    /// The metric that `tune` optimises.
     pub goal: &'static str,
-    /// The figure that `tune` weighs against it.
+    /// The metric that `tune` weighs against it.
     pub delay: &'static str,
     pub tables: &'static [Table],
     /// The title of the report's section with these tables.
@@ -46,18 +46,18 @@ pub struct Curve {
     pub text: &'static str,
 }
 
-/// A chart of a figure by the number of nodes, beside its theory.
+/// A chart of a metric by the number of nodes, beside its theory.
 #[derive(Debug)]
 pub struct Growth {
-    /// The name of the figure, which is also the id of the chart.
-    pub figure: &'static str,
+    /// The name of the metric, which is also the id of the chart.
+    pub metric: &'static str,
     pub title: &'static str,
     /// The label of the vertical axis.
     pub label: &'static str,
     pub text: &'static str,
 }
 
-/// A time, and the cost at which a shorter one comes. Both are names of figures.
+/// A time, and the cost at which a shorter one comes. Both are names of metrics.
 #[derive(Debug)]
 pub struct TradeOff {
     pub time: &'static str,
@@ -70,19 +70,19 @@ pub struct TradeOff {
     pub title: &'static str,
 }
 
-/// Figures that stand side by side.
+/// Metrics that stand side by side.
 #[derive(Clone, Copy, Debug)]
 pub struct Table {
     /// The section of the report.
     pub section: &'static str,
     pub title: &'static str,
-    /// Sentences about the columns that their names do not explain, each after the figures that need it. Without any, all do.
+    /// Sentences about the columns that their names do not explain, each after the metrics that need it. Without any, all do.
     pub legend: &'static [(&'static [&'static str], &'static str)],
     pub needs: Needs,
-    pub figures: &'static [Figure],
+    pub metrics: &'static [Metric],
 }
 
-/// The protocol or setting that a point needs to have the figures of a table.
+/// The protocol or setting that a point needs to have the metrics of a table.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Needs {
     Commands,
@@ -111,13 +111,13 @@ impl Needs {
 }
 
 impl ResultKind {
-    /// Returns the figures of all tables.
-    pub fn figures(&self) -> impl Iterator<Item = Figure> + use<> {
-        self.tables.iter().flat_map(|table| table.figures).copied()
+    /// Returns the metrics of all tables.
+    pub fn metrics(&self) -> impl Iterator<Item = Metric> + use<> {
+        self.tables.iter().flat_map(|table| table.metrics).copied()
     }
 }
 
-/// A protocol or setting that a point needs to have a family's figures.
+/// A protocol or setting that a point needs to have a family's metrics.
 #[derive(Debug)]
 pub struct Requirement {
     /// The words after "needs", in terms of the config.

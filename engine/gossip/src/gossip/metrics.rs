@@ -1,10 +1,10 @@
-//! Figures of epidemics.
+//! Metrics of epidemics.
 
 use quorumbench_config::spec::Point;
-use quorumbench_config::spec::figures::Requirement;
-use quorumbench_config::spec::figures::Scale::{Bytes, Number, Share, Time};
-use quorumbench_config::spec::figures::{
-    Curve, Figure, Growth, Needs, ON_REQUEST, ResultKind, Table, TradeOff, less, more,
+use quorumbench_config::spec::metrics::Requirement;
+use quorumbench_config::spec::metrics::Scale::{Bytes, Number, Share, Time};
+use quorumbench_config::spec::metrics::{
+    Curve, Growth, Metric, Needs, ON_REQUEST, ResultKind, Table, TradeOff, less, more,
 };
 
 use super::results::EPIDEMIC_SCHEMA;
@@ -31,7 +31,7 @@ pub(super) const EPIDEMICS: ResultKind = ResultKind {
                 (&["traffic"], "traffic: updates sent per node, plus digests if count_digests is set"),
             ],
             needs: Needs::Own(&GOSSIPS),
-            figures: SPREAD,
+            metrics: SPREAD,
         },
         Table {
             section: "epidemics",
@@ -49,14 +49,14 @@ pub(super) const EPIDEMICS: ResultKind = ResultKind {
                 (&["idle-bandwidth"], "idle bandwidth: digests and requests, which a node sends even without updates"),
             ],
             needs: Needs::Own(&GOSSIPS),
-            figures: TIMES,
+            metrics: TIMES,
         },
         Table {
             section: "epidemics",
             title: "Newcomers, and the other nodes",
             legend: &[(&["newcomer-wait"], "wait: rounds from joining until they got the update")],
             needs: Needs::Own(&HAS_NEWCOMERS),
-            figures: NEWCOMERS,
+            metrics: NEWCOMERS,
         },
     ],
     title: "Epidemics",
@@ -68,7 +68,7 @@ pub(super) const EPIDEMICS: ResultKind = ResultKind {
         text: "The share of nodes that have the update after each round",
     }),
     growth: Some(Growth {
-        figure: "rounds",
+        metric: "rounds",
         title: "Rounds by number of nodes",
         label: "rounds to spread the update",
         text: "Rounds until the update stopped reaching new nodes",
@@ -89,7 +89,7 @@ pub(super) const STREAM_TABLES: &[Table] = &[Table {
     title: "The stream of updates",
     legend: &[(&["stream-residue"], "residue: share of nodes that an update never reached; they have no latency")],
     needs: Needs::Own(&Requirement { text: "load.stream", is_met: Point::is_stream }),
-    figures: STREAM,
+    metrics: STREAM,
 }];
 
 const GOSSIPS: Requirement = Requirement {
@@ -102,7 +102,7 @@ const HAS_NEWCOMERS: Requirement = Requirement {
 };
 
 #[rustfmt::skip]
-const SPREAD: &[Figure] = &[
+const SPREAD: &[Metric] = &[
     rounds("rounds", "/epidemic/rounds_last/mean", "rounds until the update stopped reaching new nodes")
         .rank(0).compared().theory("/epidemic/theory/rounds_last"),
     rounds("rounds-p99", "/epidemic/rounds_last/p99", "p99 of the rounds to spread the update").rank(7),
@@ -134,7 +134,7 @@ const SPREAD: &[Figure] = &[
 ];
 
 #[rustfmt::skip]
-const TIMES: &[Figure] = &[
+const TIMES: &[Metric] = &[
     // Older lines have a time only on real transports.
     less("time", "/timed/last_ns/mean", Time, "time to spread the update").or_larger("/real/last_ns/mean").rank(0).compared(),
     less("time-p99", "/timed/last_ns/p99", Time, "p99 of the time to spread the update").or_larger("/real/last_ns/p99").rank(12),
@@ -168,7 +168,7 @@ const TIMES: &[Figure] = &[
 ];
 
 #[rustfmt::skip]
-const STREAM: &[Figure] = &[
+const STREAM: &[Metric] = &[
     less("stream-residue", "/stream/residue", Share, "share of nodes that an update of a stream never reached").rank(0).compared(),
     less("stream-bytes-per-second", "/stream/bytes_per_s", Bytes, "bytes sent per node and second in a stream").rank(0),
     less("stream-cpu", "/stream/cpu_share", Share, "share of a core that a node of a stream spent on messages and validation")
@@ -177,7 +177,7 @@ const STREAM: &[Figure] = &[
 ];
 
 #[rustfmt::skip]
-const NEWCOMERS: &[Figure] = &[
+const NEWCOMERS: &[Metric] = &[
     more("newcomers-told", "/epidemic/newcomers/coverage/mean", Share,
         "share of newly joined nodes that got the update").rank(0),
     rounds("newcomer-wait", "/epidemic/newcomers/wait/mean",
@@ -193,6 +193,6 @@ const REAL: &str = "a real transport";
 
 /// Numbers of rounds are not comparable between different intervals. The summary then shows `time` instead, and
 /// `compare` skips them.
-const fn rounds(name: &'static str, place: &'static str, definition: &'static str) -> Figure {
+const fn rounds(name: &'static str, place: &'static str, definition: &'static str) -> Metric {
     less(name, place, Number, definition).in_units_of("interval")
 }

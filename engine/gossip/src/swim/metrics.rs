@@ -1,8 +1,8 @@
-//! Figures of failure detection.
+//! Metrics of failure detection.
 
-use quorumbench_config::spec::figures::Requirement;
-use quorumbench_config::spec::figures::Scale::{Bytes, Number, Share, Time};
-use quorumbench_config::spec::figures::{Curve, Figure, Needs, ResultKind, Table, less, more};
+use quorumbench_config::spec::metrics::Requirement;
+use quorumbench_config::spec::metrics::Scale::{Bytes, Number, Share, Time};
+use quorumbench_config::spec::metrics::{Curve, Metric, Needs, ResultKind, Table, less, more};
 
 use super::keys::{NEWCOMERS, SPLIT_NODES};
 use super::results::DETECTION_SCHEMA;
@@ -46,7 +46,7 @@ pub(super) const DETECTIONS: ResultKind = ResultKind {
                 ),
             ],
             needs: Needs::Own(&DETECTS),
-            figures: DETECTION,
+            metrics: DETECTION,
         },
         Table {
             section: "detection",
@@ -62,14 +62,14 @@ pub(super) const DETECTIONS: ResultKind = ResultKind {
                 ),
             ],
             needs: Needs::Own(&IS_SPLIT),
-            figures: HEALING,
+            metrics: HEALING,
         },
         Table {
             section: "detection",
             title: "Members that join",
             legend: &[(&["join-time"], "join time: until every member has all newcomers in its list")],
             needs: Needs::Own(&HAS_NEWCOMERS),
-            figures: JOINING,
+            metrics: JOINING,
         },
     ],
     title: "Failure detection",
@@ -92,7 +92,7 @@ const HAS_NEWCOMERS: Requirement =
     Requirement { text: "swim.newcomers", is_met: |point| point.get::<u32>(&NEWCOMERS) > 0 };
 
 #[rustfmt::skip]
-const DETECTION: &[Figure] = &[
+const DETECTION: &[Metric] = &[
     less("first-detection", "/detection/first_detection/mean", Number,
         "protocol periods until a crash was first detected")
         .rank(1).compared().theory("/detection/first_detection_theory").in_periods().doubted_if(UNDETECTED),
@@ -128,7 +128,7 @@ const DETECTION: &[Figure] = &[
 ];
 
 #[rustfmt::skip]
-const HEALING: &[Figure] = &[
+const HEALING: &[Metric] = &[
     less("cut-off-dead", "/healing/cut_off_dead/mean", Share,
         "share of the cut-off members that the rest declared dead").rank(0),
     less("rest-dead", "/healing/rest_dead/mean", Share,
@@ -142,7 +142,7 @@ const HEALING: &[Figure] = &[
 ];
 
 #[rustfmt::skip]
-const JOINING: &[Figure] = &[
+const JOINING: &[Metric] = &[
     less("join-time", "/joining/time_ns/mean", Time, "time until all members knew all newcomers")
         .rank(0).compared().doubted_if("/joining/unfinished"),
     more("joined", "/joining/reached", Share, "share of trials in which all members knew all newcomers at the end")

@@ -1,8 +1,8 @@
-//! Figures and warnings of quorums, beside those of all commands.
+//! Metrics and warnings of quorums, beside those of all commands.
 
-use quorumbench_config::spec::figures::Requirement;
-use quorumbench_config::spec::figures::Scale::{Share, Time};
-use quorumbench_config::spec::figures::{Figure, Needs, Table, less};
+use quorumbench_config::spec::metrics::Requirement;
+use quorumbench_config::spec::metrics::Scale::{Share, Time};
+use quorumbench_config::spec::metrics::{Metric, Needs, Table, less};
 
 use super::NAME;
 
@@ -11,14 +11,14 @@ pub(super) const TABLES: &[Table] = &[Table {
     title: "Reads and writes at their coordinators",
     legend: &[],
     needs: Needs::Own(&HAS_QUORUMS),
-    figures: FIGURES,
+    metrics: METRICS,
 }];
 
 const HAS_QUORUMS: Requirement =
     Requirement { text: "cluster.protocol \"nwr\"", is_met: |point| point.cluster.protocol.name() == NAME };
 
 #[rustfmt::skip]
-const FIGURES: &[Figure] = &[
+const METRICS: &[Metric] = &[
     less("stale-reads", "/quorum/stale_reads", Share, "share of reads that missed a completed write")
         .rank(0).compared().theory("/quorum/theory/stale_reads"),
     less("inverted-reads", "/quorum/inverted_reads", Share,

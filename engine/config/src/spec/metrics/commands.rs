@@ -1,12 +1,12 @@
-//! Figures of clients that send commands, with and without faults.
+//! Metrics of clients that send commands, with and without faults.
 
 use std::sync::LazyLock;
 
 use serde_json::Value as Json;
 
-use super::figure::Scale::{Bytes, Number, PerSecond, Percent, Share, Time, Times};
-use super::figure::{Figure, ON_REQUEST, less, more};
 use super::kind::{Needs, ResultKind, Table};
+use super::metric::Scale::{Bytes, Number, PerSecond, Percent, Share, Time, Times};
+use super::metric::{Metric, ON_REQUEST, less, more};
 use super::operations;
 use crate::fault_kinds::{FaultEffect, FaultInfo, FaultName};
 use crate::installed::Installed;
@@ -35,22 +35,22 @@ pub static COMMANDS: LazyLock<ResultKind> = LazyLock::new(|| ResultKind {
 });
 
 const FIRST_TABLES: &[Table] = &[
-    Table { section: "costs", title: "Results", legend: &[], needs: Needs::Commands, figures: RESULTS },
+    Table { section: "costs", title: "Results", legend: &[], needs: Needs::Commands, metrics: RESULTS },
     Table {
         section: "costs",
         title: "Stages of the mean latency",
         legend: &[],
         needs: Needs::Commands,
-        figures: STAGES,
+        metrics: STAGES,
     },
-    Table { section: "costs", title: "Utilisation", legend: &[], needs: Needs::Commands, figures: UTILISATION },
+    Table { section: "costs", title: "Utilisation", legend: &[], needs: Needs::Commands, metrics: UTILISATION },
     operations::TABLE,
     Table {
         section: "costs",
         title: "Latency in the worst region",
         legend: &[],
         needs: Needs::Regions,
-        figures: REGIONS,
+        metrics: REGIONS,
     },
     Table {
         section: "costs",
@@ -61,7 +61,7 @@ const FIRST_TABLES: &[Table] = &[
              program is counted as a whole",
         )],
         needs: Needs::Counting,
-        figures: INSTRUCTIONS,
+        metrics: INSTRUCTIONS,
     },
 ];
 
@@ -74,9 +74,9 @@ const FAULT_TABLES: &[Table] = &[
             "stale: an upper bound, the time from the other side's first acknowledged write to this side's last read",
         )],
         needs: Needs::Split,
-        figures: SMALL_SIDE,
+        metrics: SMALL_SIDE,
     },
-    Table { section: "timeline", title: "On its large side", legend: &[], needs: Needs::Split, figures: LARGE_SIDE },
+    Table { section: "timeline", title: "On its large side", legend: &[], needs: Needs::Split, metrics: LARGE_SIDE },
     Table {
         section: "timeline",
         title: "After each fault",
@@ -87,12 +87,12 @@ const FAULT_TABLES: &[Table] = &[
             (&["unknown", "resent", "lost"], "unknown, resent, lost: in commands"),
         ],
         needs: Needs::Faults,
-        figures: FAULTS,
+        metrics: FAULTS,
     },
 ];
 
 #[rustfmt::skip]
-const RESULTS: &[Figure] = &[
+const RESULTS: &[Metric] = &[
     more("throughput", "/completed_per_s", PerSecond, "commands completed per second").rank(0).compared(),
     less("p50", "/response_ns/p50", Time, "median latency")
         .rank(0).compared().theory("/transactions/theory/answered_ns").or_theory("/settlement/theory/answered_ns"),
@@ -152,7 +152,7 @@ const RESULTS: &[Figure] = &[
 ];
 
 #[rustfmt::skip]
-const STAGES: &[Figure] = &[
+const STAGES: &[Metric] = &[
     less("stage-client", "/stages/mean/client_ns", Time, "mean time that a command waited in the client"),
     less("stage-queue", "/stages/mean/queue_ns", Time, "mean time in the leader's queue"),
     less("stage-commit", "/stages/mean/commit_ns", Time, "mean time to replicate and commit"),
@@ -164,7 +164,7 @@ const STAGES: &[Figure] = &[
 ];
 
 #[rustfmt::skip]
-const UTILISATION: &[Figure] = &[
+const UTILISATION: &[Metric] = &[
     less("leader-busy", "/nodes/leader_busy", Share, "utilisation of the busiest leader"),
     less("follower-busy", "/nodes/follower_busy", Share, "utilisation of the busiest follower"),
     less("client-busy", "/nodes/client_busy", Share, "utilisation of the busiest client"),
@@ -174,13 +174,13 @@ const UTILISATION: &[Figure] = &[
 ];
 
 #[rustfmt::skip]
-const REGIONS: &[Figure] = &[
+const REGIONS: &[Metric] = &[
     less("worst-region-p50", "/regions/worst/p50", Time, "highest median latency of any region").rank(0).compared(),
     less("worst-region-p99", "/regions/worst/p99", Time, "highest p99 of any region").rank(0).compared(),
 ];
 
 #[rustfmt::skip]
-const INSTRUCTIONS: &[Figure] = &[
+const INSTRUCTIONS: &[Metric] = &[
     instructions("instructions", "/instructions/all", "instructions per command, of all nodes or of a whole program"),
     instructions("leader-instructions", "/instructions/leader", "leader instructions per command"),
     instructions("follower-instructions", "/instructions/followers",
@@ -188,12 +188,12 @@ const INSTRUCTIONS: &[Figure] = &[
     instructions("client-instructions", "/instructions/clients", "client instructions per command"),
 ];
 
-const fn instructions(name: &'static str, place: &'static str, definition: &'static str) -> Figure {
+const fn instructions(name: &'static str, place: &'static str, definition: &'static str) -> Metric {
     less(name, place, Number, definition).rank(0).compared().only_with("run.instructions")
 }
 
 #[rustfmt::skip]
-const FAULTS: &[Figure] = &[
+const FAULTS: &[Metric] = &[
     less("no-service", "/faults/*/gap_ns", Time, "longest downtime after a fault")
         .or_larger("/effects/*/outage/length_ns")
         .also_limited(&["/other_outage/length_ns", "/longest_wait/length_ns"]).rank(0).compared(),
@@ -224,7 +224,7 @@ const FAULTS: &[Figure] = &[
 ];
 
 #[rustfmt::skip]
-const SMALL_SIDE: &[Figure] = &[
+const SMALL_SIDE: &[Metric] = &[
     more("small-replicas", "/faults/*/split/small/replicas", Number, "voters on the small side of a partition").rank(5),
     more("small-sent", "/faults/*/split/small/sent", Number, "commands sent on the small side of a partition").rank(2),
     more("small-answered", "/faults/*/split/small/answered", Number,
@@ -244,7 +244,7 @@ const SMALL_SIDE: &[Figure] = &[
 ];
 
 #[rustfmt::skip]
-const LARGE_SIDE: &[Figure] = &[
+const LARGE_SIDE: &[Metric] = &[
     more("large-replicas", "/faults/*/split/large/replicas", Number, "voters on the large side of a partition").rank(5),
     more("large-sent", "/faults/*/split/large/sent", Number, "commands sent on the large side of a partition").rank(2),
     more("large-answered", "/faults/*/split/large/answered", Number,
@@ -276,7 +276,7 @@ fn ended_service(line: &Json, fault: usize) -> bool {
     outage["lasted"] == true && outage["of"] == ""
 }
 
-/// Returns whether a fault's effect has the figure with which a recovery is compared. Older lines do not say.
+/// Returns whether a fault's effect has the metric with which a recovery is compared. Older lines do not say.
 fn has_baseline(line: &Json, fault: usize, key: &str) -> bool {
     line["effects"][fault].get(key) != Some(&Json::Null)
 }

@@ -1,10 +1,10 @@
-//! Figures of the operations on a key-value store.
+//! Metrics of the operations on a key-value store.
 
 use serde_json::Value as Json;
 
-use super::figure::Scale::{Share, Time};
-use super::figure::{Figure, ON_REQUEST, less};
 use super::kind::{Needs, Table};
+use super::metric::Scale::{Share, Time};
+use super::metric::{Metric, ON_REQUEST, less};
 
 pub(super) const TABLE: Table = Table {
     section: "costs",
@@ -14,20 +14,20 @@ pub(super) const TABLE: Table = Table {
         (&["rmw-p50", "rmw-p99"], "rmw p50, rmw p99: of read-modify-writes, with their retries"),
     ],
     needs: Needs::Keys,
-    figures: FIGURES,
+    metrics: METRICS,
 };
 
-/// Lists the latencies of each kind of operation, given its name and its plural, and then further figures.
-macro_rules! figures {
+/// Lists the latencies of each kind of operation, given its name and its plural, and then further metrics.
+macro_rules! metrics {
     ($($kind:literal $words:literal),+; $($further:expr),+) => {
         &[$(
-            figures!(@ $kind $words, "p50" "p50" "median latency").rank(2).compared(),
-            figures!(@ $kind $words, "p90" "p90" "90th percentile latency"),
-            figures!(@ $kind $words, "p99" "p99" "99th percentile latency").rank(1).compared(),
-            figures!(@ $kind $words, "p99.9" "p99_9" "99.9th percentile latency"),
-            figures!(@ $kind $words, "p99.99" "p99_99" "99.99th percentile latency"),
-            figures!(@ $kind $words, "max" "max" "maximum latency"),
-            figures!(@ $kind $words, "mean" "mean" "mean latency"),
+            metrics!(@ $kind $words, "p50" "p50" "median latency").rank(2).compared(),
+            metrics!(@ $kind $words, "p90" "p90" "90th percentile latency"),
+            metrics!(@ $kind $words, "p99" "p99" "99th percentile latency").rank(1).compared(),
+            metrics!(@ $kind $words, "p99.9" "p99_9" "99.9th percentile latency"),
+            metrics!(@ $kind $words, "p99.99" "p99_99" "99.99th percentile latency"),
+            metrics!(@ $kind $words, "max" "max" "maximum latency"),
+            metrics!(@ $kind $words, "mean" "mean" "mean latency"),
         )+ $($further),+]
     };
     (@ $kind:literal $words:literal, $name:literal $key:literal $definition:literal) => {
@@ -43,7 +43,7 @@ macro_rules! figures {
 }
 
 #[rustfmt::skip]
-const FIGURES: &[Figure] = figures! {
+const METRICS: &[Metric] = metrics! {
     "read" "reads", "write" "writes", "insert" "inserts", "cas" "compare-and-swaps", "rmw" "read-modify-writes";
     less("empty-reads", "/operations/empty_reads", Share, "share of reads that found nothing").rank(0).unless_zero(),
     less("conflicts", "/operations/conflicts", Share, "share of conditional writes that found another version").rank(0),
@@ -53,10 +53,10 @@ const FIGURES: &[Figure] = figures! {
 
 const MIXED: &str = "/operations/mixed";
 
-impl Figure {
-    /// Returns this latency of one kind of operation; `None` for any other figure.
+impl Metric {
+    /// Returns this latency of one kind of operation; `None` for any other metric.
     pub fn of_operation(self, kind: &str) -> Option<Self> {
-        Self::named(&format!("{kind}-{}", self.name)).filter(|figure| figure.operation() == Some((kind, self.name)))
+        Self::named(&format!("{kind}-{}", self.name)).filter(|metric| metric.operation() == Some((kind, self.name)))
     }
 
     /// Returns the kind of operation that this is a latency of, and the same latency of all operations.
@@ -71,7 +71,7 @@ impl Figure {
         self.operation().is_some_and(|(kind, _)| each.is_object() && each[kind].is_null())
     }
 
-    /// Returns whether the line has only one kind of operation, so that this figure is the same as one of `others`.
+    /// Returns whether the line has only one kind of operation, so that this metric is the same as one of `others`.
     pub fn repeats_any(self, others: &[Self], line: &Json) -> bool {
         let is_among = |(_, overall)| others.iter().any(|other| other.name == overall);
         self.operation().is_some_and(is_among) && line.pointer(MIXED) != Some(&Json::Bool(true))

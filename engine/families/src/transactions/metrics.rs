@@ -1,8 +1,8 @@
-//! Figures of transactions, beside those of all commands.
+//! Metrics of transactions, beside those of all commands.
 
-use quorumbench_config::spec::figures::Requirement;
-use quorumbench_config::spec::figures::Scale::{Number, Share, Time};
-use quorumbench_config::spec::figures::{Figure, Needs, Table, less, more};
+use quorumbench_config::spec::metrics::Requirement;
+use quorumbench_config::spec::metrics::Scale::{Number, Share, Time};
+use quorumbench_config::spec::metrics::{Metric, Needs, Table, less, more};
 
 pub(super) const TABLES: &[Table] = &[
     transactions("Each command is a transaction. Time to settle and lock time, with theory for an idle cluster", TIMES),
@@ -12,8 +12,8 @@ pub(super) const TABLES: &[Table] = &[
     transactions("Transactions that were delayed or went wrong", MISHAPS),
 ];
 
-const fn transactions(title: &'static str, figures: &'static [Figure]) -> Table {
-    Table { section: "transactions", title, legend: &[], needs: Needs::Own(&HAS_BANK), figures }
+const fn transactions(title: &'static str, metrics: &'static [Metric]) -> Table {
+    Table { section: "transactions", title, legend: &[], needs: Needs::Own(&HAS_BANK), metrics }
 }
 
 const HAS_BANK: Requirement = Requirement {
@@ -22,7 +22,7 @@ const HAS_BANK: Requirement = Requirement {
 };
 
 #[rustfmt::skip]
-const TIMES: &[Figure] = &[
+const TIMES: &[Metric] = &[
     less("settled", "/transactions/settled_ns/p50", Time,
         "median time until all participants have finished a transaction")
         .rank(0).theory("/transactions/theory/settled_ns").or_theory("/settlement/theory/settled_ns"),
@@ -33,7 +33,7 @@ const TIMES: &[Figure] = &[
 ];
 
 #[rustfmt::skip]
-const RECORDS: &[Figure] = &[
+const RECORDS: &[Metric] = &[
     less("records", "/transactions/per_user/records", Number, "log records per transaction")
         .rank(0).theory("/transactions/theory/records").or_theory("/settlement/theory/records"),
     less("awaited-records", "/transactions/per_user/awaited_records", Number,
@@ -44,7 +44,7 @@ const RECORDS: &[Figure] = &[
 ];
 
 #[rustfmt::skip]
-const CONFLICTS: &[Figure] = &[
+const CONFLICTS: &[Metric] = &[
     less("refused", "/transactions/per_user/refused", Share, "share of first attempts that hit a lock conflict")
         .rank(0).compared().theory("/transactions/theory/refused").unless_zero(),
     less("retries", "/transactions/per_user/retries", Number, "retries per transaction")
@@ -52,7 +52,7 @@ const CONFLICTS: &[Figure] = &[
 ];
 
 #[rustfmt::skip]
-const REPAIRS: &[Figure] = &[
+const REPAIRS: &[Metric] = &[
     less("compensated", "/settlement/compensated", Number, "saga steps that were compensated")
         .rank(0).summed().unless_zero().theory("/settlement/theory/compensated"),
     less("repeated", "/settlement/repeated", Number, "calls to participants that were retried")
@@ -70,7 +70,7 @@ const REPAIRS: &[Figure] = &[
 ];
 
 #[rustfmt::skip]
-const MISHAPS: &[Figure] = &[
+const MISHAPS: &[Metric] = &[
     less("in-doubt", "/transactions/in_doubt", Number, "in-doubt transactions that another client found")
         .rank(0).unless_zero(),
     less("longest-doubt", "/transactions/longest_doubt_ns", Time, "longest time that a transaction was in doubt")

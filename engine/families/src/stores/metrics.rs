@@ -1,8 +1,8 @@
-//! Figures of replicas that reconcile.
+//! Metrics of replicas that reconcile.
 
-use quorumbench_config::spec::figures::Requirement;
-use quorumbench_config::spec::figures::Scale::{Bytes, Number, Share};
-use quorumbench_config::spec::figures::{Figure, Needs, ResultKind, Table, less, more};
+use quorumbench_config::spec::metrics::Requirement;
+use quorumbench_config::spec::metrics::Scale::{Bytes, Number, Share};
+use quorumbench_config::spec::metrics::{Metric, Needs, ResultKind, Table, less, more};
 
 use super::results::CONVERGENCE_SCHEMA;
 
@@ -21,7 +21,7 @@ pub(super) const CONVERGENCES: ResultKind = ResultKind {
         title: "Replicas that reconcile, means over the trials",
         legend: &[(&[], "Bytes are what all replicas together sent per update")],
         needs: Needs::Own(&RECONCILES),
-        figures: CONVERGENCE,
+        metrics: CONVERGENCE,
     }],
     title: "Bytes until replicas converge",
     curve: None,
@@ -35,7 +35,7 @@ const RECONCILES: Requirement = Requirement {
 };
 
 #[rustfmt::skip]
-const CONVERGENCE: &[Figure] = &[
+const CONVERGENCE: &[Metric] = &[
     less("bytes-per-update", "/convergence/bytes/all/mean", Bytes, "bytes sent per update until all replicas converged")
         .rank(0).compared(),
     less("payload-bytes", "/convergence/bytes/payload/mean", Bytes, "payload bytes sent per update").rank(4),

@@ -1,50 +1,50 @@
 //! Percentiles that no table lists, such as `p95`. Each is derived from the p99 of the same times, and its value is computed from
 //! their stored histogram.
 
-use super::figure::{Figure, ON_REQUEST, interned};
+use super::metric::{Metric, ON_REQUEST, interned};
 use super::quantiles::{WORST, histogram_of, percent, split_place};
 
-impl Figure {
-    /// Returns the figure for a name such as `p95` or `read-p99.5`; `None` if results have no histogram for it.
+impl Metric {
+    /// Returns the metric for a name such as `p95` or `read-p99.5`; `None` if results have no histogram for it.
     pub(super) fn of_percentile(name: &str) -> Option<Self> {
         let (prefix, percent) = split_name(name).filter(|&(_, percent)| is_valid(percent))?;
         let name = format!("{prefix}p{percent}");
-        if let Some(listed) = Self::all().find(|figure| figure.name == name) {
+        if let Some(listed) = Self::all().find(|metric| metric.name == name) {
             return Some(listed);
         }
-        let p99 = Self::all().find(|figure| figure.name.strip_suffix("p99") == Some(prefix))?;
+        let p99 = Self::all().find(|metric| metric.name.strip_suffix("p99") == Some(prefix))?;
         let times = p99.place.strip_suffix("/p99").filter(|&times| times == WORST || histogram_of(times).is_some())?;
-        let mut figure = p99.rank(ON_REQUEST);
-        figure.definition =
+        let mut metric = p99.rank(ON_REQUEST);
+        metric.definition =
             interned(p99.definition.replace("99th percentile", "p99").replace("99", &percent.to_string()));
-        figure.name = interned(name);
-        figure.place = interned(format!("{times}/p{percent}").replace('.', "_"));
-        figure.by_default = false;
-        Some(figure)
+        metric.name = interned(name);
+        metric.place = interned(format!("{times}/p{percent}").replace('.', "_"));
+        metric.by_default = false;
+        Some(metric)
     }
 
-    /// Returns the figure that stands for this one in the tables: itself, or the p99 from which it is derived.
+    /// Returns the metric that stands for this one in the tables: itself, or the p99 from which it is derived.
     #[must_use]
     pub fn listed(self) -> Self {
         match split_place(self.place) {
-            Some((times, _)) if Self::all().all(|figure| figure != self) => {
-                Self::all().find(|figure| figure.place.strip_suffix("/p99") == Some(times)).unwrap_or(self)
+            Some((times, _)) if Self::all().all(|metric| metric != self) => {
+                Self::all().find(|metric| metric.place.strip_suffix("/p99") == Some(times)).unwrap_or(self)
             }
             _ => self,
         }
     }
 
-    /// Returns the figures, with each derived percentile of `asked` in order among the others of the same times.
-    pub fn with_percentiles(figures: &[Self], asked: &[Self]) -> Vec<Self> {
-        let mut all = figures.to_vec();
-        for &figure in asked {
-            let Some((times, percent)) = split_place(figure.place) else { continue };
-            let Some(p99) = all.iter().position(|each| *each == figure.listed()) else { continue };
+    /// Returns the metrics, with each derived percentile of `asked` in order among the others of the same times.
+    pub fn with_percentiles(metrics: &[Self], asked: &[Self]) -> Vec<Self> {
+        let mut all = metrics.to_vec();
+        for &metric in asked {
+            let Some((times, percent)) = split_place(metric.place) else { continue };
+            let Some(p99) = all.iter().position(|each| *each == metric.listed()) else { continue };
             let percent_of = |other: &Self| split_place(other.place).filter(|it| it.0 == times).map(|it| it.1);
             let higher = all.iter().position(|other| percent_of(other) > Some(percent));
             let last = all.iter().rposition(|other| percent_of(other).is_some()).unwrap_or(p99);
-            if !all.contains(&figure) {
-                all.insert(higher.unwrap_or(last + 1), figure);
+            if !all.contains(&metric) {
+                all.insert(higher.unwrap_or(last + 1), metric);
             }
         }
         all
@@ -55,8 +55,8 @@ impl Figure {
 pub(crate) fn percentile_help(name: &str) -> Option<String> {
     let name = name.split('@').next()?.trim().to_lowercase().replace('_', "-");
     let (prefix, percent) = split_name(&name)?;
-    let p99 = Figure::named(&format!("{prefix}p99"))?;
-    if Figure::named(&format!("{prefix}p95")).is_none() {
+    let p99 = Metric::named(&format!("{prefix}p99"))?;
+    if Metric::named(&format!("{prefix}p95")).is_none() {
         return Some(format!("results store `{}`, but no histogram to compute other percentiles from", p99.name));
     }
     match percent.to_string().strip_prefix("99") {
@@ -112,7 +112,7 @@ mod tests {
             ("write-p75", None),
             ("p75@old", None),
         ] {
-            assert_eq!(Figure::known(name).of(&line), value, "{name}");
+            assert_eq!(Metric::known(name).of(&line), value, "{name}");
         }
     }
 
@@ -120,24 +120,24 @@ mod tests {
     fn the_only_kind_of_operation_has_the_percentiles_of_all_commands() {
         let operations = json!({"mixed": false, "each": {"write": {"response_ns": {"p99": 1}}}});
         let line = json!({"histograms": {"response": times(0)}, "operations": operations});
-        assert_eq!(["write-p95", "read-p95"].map(|name| Figure::known(name).of(&line)), [Some(950.0), None]);
+        assert_eq!(["write-p95", "read-p95"].map(|name| Metric::known(name).of(&line)), [Some(950.0), None]);
     }
 
     #[test]
     fn without_a_response_every_percentile_is_the_worst() {
         let line = json!({"completed_per_s": 0, "response_ns": {"p99": null}, "histograms": {"response": times(0)}});
-        assert_eq!(Figure::known("p95").rank_value(&line), Some(f64::INFINITY));
+        assert_eq!(Metric::known("p95").rank_value(&line), Some(f64::INFINITY));
     }
 
     #[test]
     fn a_percentile_has_one_name_its_quantile_and_its_place_in_a_table() {
-        assert_eq!(Figure::known("P95.0").name, "p95");
-        let figures = ["p5", "p9.5", "read-p95", "p99.9"].map(Figure::known);
-        assert_eq!(figures.map(Figure::quantile), [0.05, 0.095, 0.95, 0.999].map(Some));
-        assert_eq!(figures.map(Figure::is_tail), [false, false, true, true]);
-        let table = ["p50", "p99", "max"].map(Figure::known);
-        let all = Figure::with_percentiles(&table, &["p99.5", "read-p95", "p95", "p99"].map(Figure::known));
-        assert_eq!(all, ["p50", "p95", "p99", "p99.5", "max"].map(Figure::known));
+        assert_eq!(Metric::known("P95.0").name, "p95");
+        let metrics = ["p5", "p9.5", "read-p95", "p99.9"].map(Metric::known);
+        assert_eq!(metrics.map(Metric::quantile), [0.05, 0.095, 0.95, 0.999].map(Some));
+        assert_eq!(metrics.map(Metric::is_tail), [false, false, true, true]);
+        let table = ["p50", "p99", "max"].map(Metric::known);
+        let all = Metric::with_percentiles(&table, &["p99.5", "read-p95", "p95", "p99"].map(Metric::known));
+        assert_eq!(all, ["p50", "p95", "p99", "p99.5", "max"].map(Metric::known));
     }
 
     #[test]
@@ -149,9 +149,9 @@ mod tests {
             ("p999", "`p99.9`"),
             ("staleness-p95", "no histogram"),
         ] {
-            assert_eq!(Figure::named(name), None);
+            assert_eq!(Metric::named(name), None);
             assert!(percentile_help(name).is_some_and(|help| help.contains(reason)), "{name}");
         }
-        assert_eq!(["p", "p.", "p1e1", "p-5", "pnan"].map(Figure::named), [None; 5]);
+        assert_eq!(["p", "p.", "p1e1", "p-5", "pnan"].map(Metric::named), [None; 5]);
     }
 }

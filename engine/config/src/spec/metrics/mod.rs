@@ -1,5 +1,5 @@
-//! The table of figures. It defines each figure's name, meaning, unit and place in a stored line once. Answers, tables, charts,
-//! comparisons, exports and SLOs all read it, so that a new figure is one row.
+//! The table of metrics. It defines each metric's name, meaning, unit and place in a stored line once. Answers, tables, charts,
+//! comparisons, exports and SLOs all read it, so that a new metric is one row.
 
 use std::fmt::Write as _;
 use std::sync::LazyLock;
@@ -11,8 +11,8 @@ use crate::text::table_cell;
 
 mod commands;
 mod counters;
-mod figure;
 mod kind;
+mod metric;
 mod operations;
 pub(crate) mod percentiles;
 mod quantiles;
@@ -20,11 +20,11 @@ mod quantiles;
 pub use commands::POINT_SCHEMA;
 pub use commands::{COMMANDS, FAMILY_TABLES};
 pub use counters::counter_name;
-pub use figure::ON_REQUEST;
-pub use figure::{Combine, IN_REPORTS, Scale, less, more};
-pub use figure::{Figure, Unit};
 pub use kind::{Curve, Growth};
 pub use kind::{Needs, Requirement, ResultKind, Table, TradeOff};
+pub use metric::ON_REQUEST;
+pub use metric::{Combine, IN_REPORTS, Scale, less, more};
+pub use metric::{Metric, Unit};
 pub use quantiles::percentile_at;
 
 /// The kinds of results that families have of their own.
@@ -32,7 +32,7 @@ pub static FAMILY_KINDS: Installed<&ResultKind> = Installed::empty();
 /// All kinds of results, in the order of their tables.
 pub static RESULT_KINDS: LazyLock<Vec<&ResultKind>> = LazyLock::new(|| [&[&*COMMANDS], &*FAMILY_KINDS].concat());
 
-/// The field's words for figures, with their own names.
+/// The field's words for metrics, with their own names.
 const ALIASES: [(&str, &str); 4] = [
     ("downtime", "no-service"),
     ("small-downtime", "small-no-service"),
@@ -46,16 +46,16 @@ impl ResultKind {
         RESULT_KINDS.iter().copied().find(|kind| line.get(kind.key).is_some()).unwrap_or(&COMMANDS)
     }
 
-    /// Returns whether lines of this kind can have a figure. Those of regions and counters are in no table.
-    pub fn has(&self, figure: Figure) -> bool {
-        let is_open = figure.region().is_some() || figure.is_of_counter();
-        let listed = figure.listed();
-        is_open && self.key == COMMANDS.key || self.figures().any(|each| each == listed)
+    /// Returns whether lines of this kind can have a metric. Those of regions and counters are in no table.
+    pub fn has(&self, metric: Metric) -> bool {
+        let is_open = metric.region().is_some() || metric.is_of_counter();
+        let listed = metric.listed();
+        is_open && self.key == COMMANDS.key || self.metrics().any(|each| each == listed)
     }
 }
 
-impl Figure {
-    /// Returns the figure with this name, or with this head of a column. Letter case is free, and `_` counts as `-`.
+impl Metric {
+    /// Returns the metric with this name, or with this head of a column. Letter case is free, and `_` counts as `-`.
     /// `p99@tokyo` is that of the clients in one region, and `count.NAME` that of a protocol's own counter. Latencies
     /// have any percentile, such as `p95`.
     pub fn named(name: &str) -> Option<Self> {
@@ -65,15 +65,15 @@ impl Figure {
         let name = name.trim().to_lowercase().replace(['_', ' '], "-");
         let name = ALIASES.iter().find(|(alias, _)| *alias == name).map_or(name.as_str(), |(_, own)| own);
         Self::all()
-            .find(|figure| figure.name == name || name.contains('/') && figure.title() == name)
+            .find(|metric| metric.name == name || name.contains('/') && metric.title() == name)
             .or_else(|| Self::of_counter(name))
             .or_else(|| Self::of_percentile(name))
     }
 
-    /// Returns the figure with a name that the program itself has written.
+    /// Returns the metric with a name that the program itself has written.
     pub fn known(name: &str) -> Self {
         Self::all()
-            .find(|figure| figure.name == name)
+            .find(|metric| metric.name == name)
             .or_else(|| Self::named(name))
             .unwrap_or_else(|| panic!("{name} is no metric"))
     }
@@ -83,21 +83,21 @@ impl Figure {
         ALIASES.iter().find(|(_, own)| *own == self.name).map_or(self.name, |(alias, _)| *alias)
     }
 
-    /// Returns every figure. A result line has those of one kind.
+    /// Returns every metric. A result line has those of one kind.
     pub fn all() -> impl Iterator<Item = Self> {
-        RESULT_KINDS.iter().copied().flat_map(ResultKind::figures).filter(|figure| !figure.is_repeated)
+        RESULT_KINDS.iter().copied().flat_map(ResultKind::metrics).filter(|metric| !metric.is_repeated)
     }
 
-    /// Returns the figures, with the instructions of each role after those of all: a change in one role is small in the sum.
-    pub fn with_roles(figures: &[Self]) -> Vec<Self> {
-        let mut all = figures.to_vec();
-        if figures.contains(&Self::known("instructions")) {
-            all.extend(Self::all().filter(|figure| figure.is_counted() && !figures.contains(figure)));
+    /// Returns the metrics, with the instructions of each role after those of all: a change in one role is small in the sum.
+    pub fn with_roles(metrics: &[Self]) -> Vec<Self> {
+        let mut all = metrics.to_vec();
+        if metrics.contains(&Self::known("instructions")) {
+            all.extend(Self::all().filter(|metric| metric.is_counted() && !metrics.contains(metric)));
         }
         all
     }
 
-    /// Returns the needs of each table with this figure. A point must meet one of them.
+    /// Returns the needs of each table with this metric. A point must meet one of them.
     pub fn needs(self) -> Vec<Needs> {
         if self.region().is_some() {
             return vec![Needs::Regions];
@@ -106,7 +106,7 @@ impl Figure {
         }
         let tables = RESULT_KINDS.iter().copied().flat_map(|kind| kind.tables);
         let listed = self.listed();
-        tables.filter(|table| table.figures.contains(&listed)).map(|table| table.needs).collect()
+        tables.filter(|table| table.metrics.contains(&listed)).map(|table| table.needs).collect()
     }
 }
 
@@ -115,36 +115,36 @@ pub fn void(line: &Json) -> Option<&'static str> {
     (ResultKind::of(line).void)(line)
 }
 
-/// Describes the figures that any of these lines has, for a manifest.
-pub fn described_figures(lines: &[Json]) -> Json {
-    let describe = |figure: Figure| {
+/// Describes the metrics that any of these lines has, for a manifest.
+pub fn described_metrics(lines: &[Json]) -> Json {
+    let describe = |metric: Metric| {
         json!({
-            "name": figure.name,
-            "definition": figure.definition,
-            "places": figure.places().collect::<Vec<_>>(),
-            "unit": figure.scale.name(),
-            "better": if figure.more_is_better { "more" } else { "less" },
-            "repetitions": figure.combine.name(),
+            "name": metric.name,
+            "definition": metric.definition,
+            "places": metric.places().collect::<Vec<_>>(),
+            "unit": metric.scale.name(),
+            "better": if metric.more_is_better { "more" } else { "less" },
+            "repetitions": metric.combine.name(),
         })
     };
-    let measured = Figure::all().filter(|figure| lines.iter().any(|line| figure.of(line).is_some()));
-    measured.chain(Figure::of_counters(lines)).map(describe).collect()
+    let measured = Metric::all().filter(|metric| lines.iter().any(|line| metric.of(line).is_some()));
+    measured.chain(Metric::of_counters(lines)).map(describe).collect()
 }
 
-/// Lists all figures with their definitions, for `quorumbench list metrics`.
+/// Lists all metrics with their definitions, for `quorumbench list metrics`.
 pub fn list() -> String {
-    let width = Figure::all().map(|figure| figure.label().len()).max().unwrap_or_default() + 1;
+    let width = Metric::all().map(|metric| metric.label().len()).max().unwrap_or_default() + 1;
     let mut text = String::new();
     let tables: Vec<&Table> = RESULT_KINDS.iter().copied().flat_map(|kind| kind.tables).collect();
     for alike in tables.chunk_by(|a, b| a.needs == b.needs) {
         let _ = writeln!(text, "With {}:", alike[0].needs.text());
-        for figure in alike.iter().flat_map(|table| table.figures) {
-            let name = format!("{}{}", figure.label(), if figure.by_default { "*" } else { "" });
-            let better = if figure.more_is_better { "; more is better" } else { "" };
-            let combine = Some(figure.combine).filter(|&combine| combine != Combine::Median);
+        for metric in alike.iter().flat_map(|table| table.metrics) {
+            let name = format!("{}{}", metric.label(), if metric.by_default { "*" } else { "" });
+            let better = if metric.more_is_better { "; more is better" } else { "" };
+            let combine = Some(metric.combine).filter(|&combine| combine != Combine::Median);
             let combine =
                 combine.map(|combine| format!("; the {} over repetitions", combine.name())).unwrap_or_default();
-            let _ = writeln!(text, "  {name:width$}  {}{better}{combine}", figure.definition);
+            let _ = writeln!(text, "  {name:width$}  {}{better}{combine}", metric.definition);
         }
         text.push('\n');
     }
@@ -161,7 +161,7 @@ fn aliases() -> String {
     )
 }
 
-/// Returns the reference of figures as a page in Markdown.
+/// Returns the reference of metrics as a page in Markdown.
 pub fn page() -> String {
     let mut text = format!("{INTRODUCTION}\n{PERCENTILES}\n{}\n", aliases());
     let tables: Vec<&Table> = RESULT_KINDS.iter().copied().flat_map(|kind| kind.tables).collect();
@@ -171,14 +171,14 @@ pub fn page() -> String {
             text,
             "| metric | definition | unit | better | repetitions | stored at |\n|---|---|---|---|---|---|"
         );
-        for figure in alike.iter().flat_map(|table| table.figures) {
-            let name = figure.label();
-            let place = figure.places().collect::<Vec<_>>().join("` or `");
-            let mark = if figure.by_default { " \\*" } else { "" };
-            let better = if figure.more_is_better { "more" } else { "less" };
+        for metric in alike.iter().flat_map(|table| table.metrics) {
+            let name = metric.label();
+            let place = metric.places().collect::<Vec<_>>().join("` or `");
+            let mark = if metric.by_default { " \\*" } else { "" };
+            let better = if metric.more_is_better { "more" } else { "less" };
             let (definition, unit, combine) =
-                (table_cell(figure.definition), figure.scale.name(), figure.combine.name());
-            let needs = if figure.option.is_empty() { String::new() } else { format!("; needs {}", figure.option) };
+                (table_cell(metric.definition), metric.scale.name(), metric.combine.name());
+            let needs = if metric.option.is_empty() { String::new() } else { format!("; needs {}", metric.option) };
             let _ =
                 writeln!(text, "| `{name}`{mark} | {definition}{needs} | {unit} | {better} | {combine} | `{place}` |");
         }
@@ -213,8 +213,8 @@ mod tests {
 
     #[test]
     fn names_definitions_and_places_are_unique() {
-        for of in [|figure: Figure| figure.name, |figure: Figure| figure.definition, |figure: Figure| figure.place] {
-            assert_eq!(Figure::all().map(of).collect::<BTreeSet<_>>().len(), Figure::all().count());
+        for of in [|metric: Metric| metric.name, |metric: Metric| metric.definition, |metric: Metric| metric.place] {
+            assert_eq!(Metric::all().map(of).collect::<BTreeSet<_>>().len(), Metric::all().count());
         }
     }
 
@@ -222,21 +222,21 @@ mod tests {
     fn kinds_name_their_own_figures() {
         for kind in RESULT_KINDS.iter() {
             for name in kind.main.iter().chain(kind.progress).chain([&kind.goal, &kind.delay]) {
-                assert!(kind.figures().any(|figure| figure.name == *name), "{name}");
+                assert!(kind.metrics().any(|metric| metric.name == *name), "{name}");
             }
         }
     }
 
     #[test]
     fn the_head_of_a_column_names_its_figure() {
-        assert!(Figure::all().all(|figure| Figure::named(&figure.title()) == Some(figure)));
-        assert_eq!([Figure::named("No_Service"), Figure::named("nonsense")], [Some(Figure::known("no-service")), None]);
+        assert!(Metric::all().all(|metric| Metric::named(&metric.title()) == Some(metric)));
+        assert_eq!([Metric::named("No_Service"), Metric::named("nonsense")], [Some(Metric::known("no-service")), None]);
     }
 
     #[test]
     fn readers_see_the_usual_name_first() {
-        let downtime = Figure::known("no-service");
-        assert_eq!([downtime.name, downtime.label(), Figure::known("p99").label()], ["no-service", "downtime", "p99"]);
+        let downtime = Metric::known("no-service");
+        assert_eq!([downtime.name, downtime.label(), Metric::known("p99").label()], ["no-service", "downtime", "p99"]);
         assert_eq!([downtime.title(), downtime.as_absent()], ["downtime", "downtime"]);
         assert!(list().contains("\n  downtime* ") && page().contains("\n| `downtime` "));
         assert!(aliases().contains("`no-service` for `downtime`"));
@@ -245,7 +245,7 @@ mod tests {
     #[test]
     fn values_are_found_and_readable() {
         let line = json!({"completed_per_s": 1_234_567.0, "response_ns": {"p99": 98_765}});
-        let text = |name| Figure::named(name).and_then(|figure| Some(figure.text(figure.of(&line)?)));
+        let text = |name| Metric::named(name).and_then(|metric| Some(metric.text(metric.of(&line)?)));
         assert_eq!(text("throughput").as_deref(), Some("1,230,000 /s"));
         assert_eq!(text("p99").as_deref(), Some("98.8 us"));
         assert_eq!(text("p50"), None);
@@ -257,7 +257,7 @@ mod tests {
             "faults": [{"gap_ns": 5, "lost": 2, "throughput_back_ns": 0}, {"gap_ns": 7, "lost": 3, "throughput_back_ns": null}],
             "effects": [{"outage": {"length_ns": 9}}, {"outage": null}],
         });
-        let value = |name| Figure::known(name).rank_value(&line);
+        let value = |name| Metric::known(name).rank_value(&line);
         assert_eq!(["no-service", "lost", "throughput-back"].map(value), [Some(9.0), Some(5.0), Some(f64::INFINITY)]);
     }
 }

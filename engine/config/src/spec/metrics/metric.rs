@@ -1,50 +1,50 @@
-//! The type of a figure, and the means to declare figures.
+//! The type of a metric, and the means to declare metrics.
 
 use std::collections::BTreeSet;
 
 use parking_lot::Mutex;
 use serde_json::Value as Json;
 
-use super::counters::{self, COUNTERS, CounterFigure};
+use super::counters::{self, COUNTERS, CounterMetric};
 use super::quantiles::{percentile_at, quantile, split_place};
 use super::void;
 use crate::text::{NONE, bytes_text, folded, rate_text, share_text, thousands, three_digits, time_text};
 
-/// A figure of stored results, with its name, its place and its unit.
+/// A metric of stored results, with its name, its place and its unit.
 #[derive(Clone, Copy, Debug)]
 #[expect(clippy::struct_excessive_bools, reason = "each is a property of its own")]
-pub struct Figure {
+pub struct Metric {
     /// Name, as in `--metric`.
     pub name: &'static str,
     /// True if more is better; otherwise less is better.
     pub more_is_better: bool,
-    /// True if the figure is compared by default.
+    /// True if the metric is compared by default.
     pub by_default: bool,
     /// Unit of the values.
     pub unit: Unit,
-    /// A noun phrase that says what the figure is.
+    /// A noun phrase that says what the metric is.
     pub definition: &'static str,
     /// Place in a result line, as a JSON pointer (RFC 6901). `*` stands for the index of a fault.
     pub place: &'static str,
-    /// A second place. The figure is the larger of both values.
+    /// A second place. The metric is the larger of both values.
     pub(crate) second_place: Option<&'static str>,
     pub scale: Scale,
     pub combine: Combine,
-    /// Order in which narrow terminals drop the figure: the highest rank first, and never rank 0.
+    /// Order in which narrow terminals drop the metric: the highest rank first, and never rank 0.
     pub rank: u8,
     /// Places of the value that theory predicts. The first that a line has counts.
     theories: [Option<&'static str>; 2],
-    /// Place of a number that must be above zero in some line for the terminal to show the figure.
+    /// Place of a number that must be above zero in some line for the terminal to show the metric.
     pub shown_if: Option<&'static str>,
-    /// Place of a flag, or of a count, that puts the figure in doubt.
+    /// Place of a flag, or of a count, that puts the metric in doubt.
     pub doubted_if: Option<&'static str>,
-    /// Place of a count without which the figure is not measured.
+    /// Place of a count without which the metric is not measured.
     measured_if: Option<&'static str>,
-    /// Places of further values that a limit on the figure applies to.
+    /// Places of further values that a limit on the metric applies to.
     also_limited: &'static [&'static str],
     /// Tells whether a fault of a line should have come to a value. Without one, it then has the worst of all.
     is_awaited: fn(&Json, usize) -> bool,
-    /// A setting or flag without which the figure is not measured; empty if its table's needs suffice.
+    /// A setting or flag without which the metric is not measured; empty if its table's needs suffice.
     pub(super) option: &'static str,
     /// The axis that sets the length of its unit, such as a round. Values at different settings of that axis do not compare.
     pub unit_axis: Option<&'static str>,
@@ -54,11 +54,11 @@ pub struct Figure {
     pub is_share_of_trials: bool,
     /// For a time that some trials never come to, the name of the share of the trials that do.
     pub finished_in: Option<&'static str>,
-    /// True in a table that lists the figure of an earlier kind of results again.
+    /// True in a table that lists the metric of an earlier kind of results again.
     pub(super) is_repeated: bool,
 }
 
-/// Unit of a figure.
+/// Unit of a metric.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Unit {
     /// Commands a second.
@@ -69,7 +69,7 @@ pub enum Unit {
     Number,
 }
 
-/// The kind of a figure's values, which decides how they are written.
+/// The kind of a metric's values, which decides how they are written.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Scale {
     PerSecond,
@@ -78,7 +78,7 @@ pub enum Scale {
     Share,
     /// A share that is stored in percent.
     Percent,
-    /// A multiple of another figure.
+    /// A multiple of another metric.
     Times,
     Bytes,
     Number,
@@ -94,9 +94,9 @@ pub enum Combine {
     Worst,
 }
 
-/// Rank of a figure that reports show, and terminals only if it is asked for.
+/// Rank of a metric that reports show, and terminals only if it is asked for.
 pub const IN_REPORTS: u8 = 100;
-/// Rank of a figure that tables show only if it is asked for.
+/// Rank of a metric that tables show only if it is asked for.
 pub const ON_REQUEST: u8 = 200;
 
 impl Unit {
@@ -111,7 +111,7 @@ impl Unit {
 }
 
 impl Scale {
-    /// Returns the name of the unit in which a figure's values are given.
+    /// Returns the name of the unit in which a metric's values are given.
     pub const fn name(self) -> &'static str {
         match self {
             Self::PerSecond => "commands/s",
@@ -134,9 +134,9 @@ impl Combine {
     }
 }
 
-/// Creates a figure of which less is better.
-pub const fn less(name: &'static str, place: &'static str, scale: Scale, definition: &'static str) -> Figure {
-    Figure {
+/// Creates a metric of which less is better.
+pub const fn less(name: &'static str, place: &'static str, scale: Scale, definition: &'static str) -> Metric {
+    Metric {
         name,
         more_is_better: false,
         by_default: false,
@@ -166,12 +166,12 @@ pub const fn less(name: &'static str, place: &'static str, scale: Scale, definit
     }
 }
 
-/// Creates a figure of which more is better.
-pub const fn more(name: &'static str, place: &'static str, scale: Scale, definition: &'static str) -> Figure {
-    Figure { more_is_better: true, ..less(name, place, scale, definition) }
+/// Creates a metric of which more is better.
+pub const fn more(name: &'static str, place: &'static str, scale: Scale, definition: &'static str) -> Metric {
+    Metric { more_is_better: true, ..less(name, place, scale, definition) }
 }
 
-impl Figure {
+impl Metric {
     /// The least share of the trials that must come to a time for it to meet a limit. See [`Self::finished_in`].
     pub const MIN_FINISHED: f64 = 0.95;
 
@@ -263,7 +263,7 @@ impl Figure {
         line.pointer(self.place.strip_suffix("/mean")?)?["p99"].as_f64()
     }
 
-    /// Returns this latency, or the errors, of the clients in one region; `None` for any other figure.
+    /// Returns this latency, or the errors, of the clients in one region; `None` for any other metric.
     pub fn in_region(self, region: &str) -> Option<Self> {
         let is_by_region = self.place.starts_with("/response_ns/") || self.place == "/errors";
         (is_by_region && !folded(region).is_empty() && !region.contains('@')).then(|| Self {
@@ -275,7 +275,7 @@ impl Figure {
         })
     }
 
-    /// Returns a figure of one member of a running cluster, by the head of its column.
+    /// Returns a metric of one member of a running cluster, by the head of its column.
     pub fn of_member(column: &str, endpoint: &str) -> Option<Self> {
         let (place, scale, combine) = match column {
             "requests" => ("response_ns/count".into(), Scale::Number, Combine::Sum),
@@ -289,13 +289,13 @@ impl Figure {
         Some(Self { combine, ..less(name, interned(format!("/system/members/{endpoint}/{place}")), scale, name) })
     }
 
-    /// Returns the figure of a protocol's own counter, by a name such as `count.retries`; `None` for any other name.
+    /// Returns the metric of a protocol's own counter, by a name such as `count.retries`; `None` for any other name.
     pub(super) fn of_counter(name: &str) -> Option<Self> {
-        let CounterFigure { name, place, definition } = CounterFigure::named(name)?;
+        let CounterMetric { name, place, definition } = CounterMetric::named(name)?;
         Some(less(interned(name), interned(place), Scale::Number, interned(definition)).rank(1))
     }
 
-    /// Returns the figures of all counters that any of these lines has.
+    /// Returns the metrics of all counters that any of these lines has.
     pub fn of_counters<'a>(lines: impl IntoIterator<Item = &'a Json>) -> Vec<Self> {
         counters::names_in(lines).iter().filter_map(|name| Self::of_counter(name)).collect()
     }
@@ -308,7 +308,7 @@ impl Figure {
         self.name.split_once('@').map(|(_, region)| region)
     }
 
-    /// Returns words such as `lost (it needs --check)`, for a figure that was not measured.
+    /// Returns words such as `lost (it needs --check)`, for a metric that was not measured.
     pub fn as_absent(self) -> String {
         let label = self.label();
         if self.option.is_empty() { label.to_owned() } else { format!("{label} (it needs {})", self.option) }
@@ -381,17 +381,17 @@ impl Figure {
         if self.more_is_better { one.min(other) } else { one.max(other) }
     }
 
-    /// Returns half of the 95 % interval, if the figure is a mean over trials.
+    /// Returns half of the 95 % interval, if the metric is a mean over trials.
     pub fn half_interval(self, line: &Json) -> Option<f64> {
         self.places().find_map(|place| line.pointer(place.strip_suffix("/mean")?)?.get("half_interval")?.as_f64())
     }
 
-    /// Returns the percentile's key in a distribution, such as `p99_9`, if the figure is a response time.
+    /// Returns the percentile's key in a distribution, such as `p99_9`, if the metric is a response time.
     pub fn percentile(self) -> Option<&'static str> {
         self.place.strip_prefix("/response_ns/").filter(|key| key.starts_with('p'))
     }
 
-    /// Returns the quantile, if the figure is a percentile of response times.
+    /// Returns the quantile, if the metric is a percentile of response times.
     pub fn quantile(self) -> Option<f64> {
         let (times, percent) = split_place(self.place)?;
         let part = times.strip_suffix("/response_ns")?;
@@ -438,7 +438,7 @@ impl Figure {
         if self.unit == Unit::PerSecond { value == 0.0 } else { value.is_infinite() }
     }
 
-    /// Returns the head of the figure's column.
+    /// Returns the head of the metric's column.
     pub fn title(self) -> String {
         if self.name == "throughput" {
             self.unit.name().to_owned()
@@ -449,7 +449,7 @@ impl Figure {
         }
     }
 
-    /// Returns the head of the figure's column above this line. The load of a stream of gossip is updates.
+    /// Returns the head of the metric's column above this line. The load of a stream of gossip is updates.
     pub fn title_in(self, line: &Json) -> String {
         if self.name == "throughput" && line["axes"]["stream"] == true { "updates/s".into() } else { self.title() }
     }
@@ -490,7 +490,7 @@ impl Figure {
         Some(if self.scale == Scale::Percent { value / 100.0 } else { value })
     }
 
-    /// Returns true if the figure is null in a line without a valid result, though such a line would have it.
+    /// Returns true if the metric is null in a line without a valid result, though such a line would have it.
     fn is_missed(self, line: &Json, place: &str) -> bool {
         let parent = place.rsplit_once('/').map_or("", |(parent, _)| parent);
         let is_null = |place: &str| line.pointer(place).is_some_and(Json::is_null);
@@ -520,10 +520,10 @@ fn count_text(value: f64) -> String {
     }
 }
 
-impl PartialEq for Figure {
+impl PartialEq for Metric {
     fn eq(&self, other: &Self) -> bool {
         self.name == other.name
     }
 }
 
-impl Eq for Figure {}
+impl Eq for Metric {}
