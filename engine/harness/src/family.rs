@@ -65,10 +65,13 @@ pub fn install(list: impl IntoIterator<Item = &'static Family>) {
 
 /// Protocols or workloads that belong together. A family names what it has, and takes the rest from `EMPTY`.
 pub struct Family {
+    /// The facts of its protocols. Those of consensus are built into the crate `config`.
     pub protocols: &'static [&'static ProtocolInfo],
     /// The builder of each protocol with a log, by its name.
     pub builders: &'static [(&'static str, Builder)],
+    /// Starts the members of outside systems.
     pub system_runner: Option<SystemRunner>,
+    /// Parses the file that `--system` names.
     pub describe: Option<Describe>,
     /// The sections of the config, declared by `table!`.
     pub keys: &'static [&'static Key],
@@ -97,15 +100,15 @@ pub struct Family {
     pub checked: fn(&[&PointRecord]) -> Option<Checked>,
     /// The parts that it adds to the result lines of commands.
     pub parts: &'static [LinePart],
-    /// Figures that it adds to the results of commands.
+    /// Metrics that it adds to the results of commands.
     pub tables: &'static [Table],
     /// The title of the report's section with these tables.
     pub title: &'static str,
-    /// Kinds of result lines that only it has, with their figures.
+    /// Kinds of result lines that only it has, with their metrics.
     pub results: &'static [&'static ResultKind],
     /// The rows of its warnings, with their rules, and of its losses and violations.
     pub warning_kinds: &'static [WarningKind],
-    /// The figures of an answer without a question, where a point has any of its `tables`.
+    /// The metrics of an answer without a question, where a point has any of its `tables`.
     pub main: &'static [&'static str],
 }
 
@@ -147,7 +150,7 @@ pub struct Checked {
     pub gap: Option<String>,
 }
 
-/// A key of a result line, with a family's own figures below it.
+/// A key of a result line, with a family's own metrics below it.
 pub struct LinePart {
     pub key: &'static str,
     pub of: Examine,

@@ -24,7 +24,8 @@ use crate::support::repository::root;
 const COMMITS: [&str; 7] = ["18ab0b5", "6e15524", "eb3fa8a7", "66119bac", "5c166de9", "2aa23cff", "bdac99e8"];
 
 /// The stored values that reading changes, each with the migration that does so.
-const MIGRATED: [(&str, &str); 2] = [
+const MIGRATED: [(&str, &str); 3] = [
+    ("2aa23cff-described: /protocols/etcd-http/description/text", "hide_logins"),
     ("eb3fa8a7-forks: /spec/cluster/snapshot_slots", "clear_unused_snapshots"),
     ("eb3fa8a7-forks: /axes/snapshot_slots", "clear_unused_snapshot_axis"),
 ];

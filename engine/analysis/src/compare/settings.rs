@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
 use quorumbench_config::sorting::InsertAll;
-use quorumbench_config::spec::{Key, Spec, stored_description};
+use quorumbench_config::spec::{Key, Spec};
 use quorumbench_config::text::{json_text, shortened};
 use quorumbench_harness::results::searched::SEARCHED;
 use quorumbench_harness::results::{Coordinates, StoredRun, THREADS, WORLD};
@@ -61,8 +61,6 @@ pub(crate) fn differences(runs: [&StoredRun; 2]) -> Vec<Difference> {
         let versions = pair.map(|subject| subject.versions().unwrap_or_else(|| "unknown".into()));
         add(format!("the version of {}", pair[0].name), versions);
         if let [Some(base), Some(new)] = pair.map(Subject::description) {
-            // An older manifest has the whole description, with its logins.
-            let [base, new] = &[base, new].map(stored_description);
             add(format!("the description of {}", pair[0].name), [lines_not_in(base, new), lines_not_in(new, base)]);
         }
     }

@@ -154,7 +154,7 @@ fn write_charts(report: &Report, folder: &Path) -> Result<Vec<PathBuf>, CommandE
     let charts: Vec<(PathBuf, String)> =
         report.charts().into_iter().map(|(name, svg)| (folder.join(format!("{name}.svg")), svg)).collect();
     for (path, _) in &charts {
-        // Earlier releases did not sign their charts.
+        // A chart of ours may lack the signature.
         let is_own = |file: &[u8]| is_signed(path, file) || str::from_utf8(file).is_ok_and(svg::is_sheet);
         check_replaceable(path, &is_own).map_err(failed(path))?;
     }

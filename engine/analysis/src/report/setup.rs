@@ -1,7 +1,7 @@
 //! Conditions of the runs: warnings, the config with its defaults, the host, and the doctor's findings.
 
 use quorumbench_config::sorting::InsertAll;
-use quorumbench_config::spec::{Spec, stored_description};
+use quorumbench_config::spec::Spec;
 use quorumbench_harness::results::StoredRun;
 use serde_json::Value as Json;
 
@@ -93,21 +93,10 @@ pub(super) fn host(runs: &[StoredRun], unused: &[&str]) -> Option<Section> {
         })
     };
     let hosts = side_by_side("Host and build", runs, runs.iter().map(|run| without(&run.manifest["host"], unused)));
-    let guests = side_by_side("External protocols", runs, runs.iter().map(|run| guests(&run.manifest)));
+    let guests = side_by_side("External protocols", runs, runs.iter().map(|run| run.manifest["protocols"].clone()));
     let commands = side_by_side("Run", runs, runs.iter().map(|run| typed(&run.manifest)));
     let tables = commands.into_iter().chain(guests).chain(hosts).collect();
     Section { tables, ..Section::new("host", "Host and build", &[]) }.unless_empty()
-}
-
-/// Returns the external protocols of a manifest. An older one has whole descriptions, with their logins.
-fn guests(manifest: &Json) -> Json {
-    let mut protocols = manifest["protocols"].clone();
-    for about in protocols.as_object_mut().into_iter().flat_map(|all| all.values_mut()) {
-        if let Some(Json::String(text)) = about.pointer_mut("/description/text") {
-            *text = stored_description(text);
-        }
-    }
-    protocols
 }
 
 /// Returns the doctor's findings, and changes of the kernel's counters during the runs, except those with an `unused` prefix.

@@ -42,7 +42,12 @@ impl StoppedRun {
         if manifest.get(INTERLEAVED).is_some() {
             return Err(ResumeError::Interleaved(dir.to_owned()));
         }
-        if let Some(why) = guests::foreign(&manifest) {
+        if let Some(why) = guests::foreign(&manifest).or_else(|| {
+            manifest
+                .get("spec")
+                .is_none()
+                .then(|| "it has no config; only a run of `quorumbench run` can be resumed".into())
+        }) {
             return Err(ReadError::Content { path: dir.join("manifest.json"), line: 1, why }.into());
         }
         let file = format!("the spec in {}", dir.join("manifest.json").display());

@@ -8,7 +8,7 @@ use std::sync::LazyLock;
 
 use quorumbench_config::spec::keys::value::AUTO;
 use quorumbench_config::spec::keys::{PRELOAD, THREADS};
-use quorumbench_config::spec::{Mover, PreloadName, ThreadsName};
+use quorumbench_config::spec::{Mover, PreloadName, ThreadsName, stored_description};
 use serde::Deserialize as _;
 use serde_json::{Map, Value as Json};
 
@@ -21,12 +21,13 @@ pub enum Migration {
 }
 
 /// All migrations by name, in the order in which they apply.
-pub const MIGRATIONS: [(&str, Migration); 12] = [
+pub const MIGRATIONS: [(&str, Migration); 13] = [
     ("add_check", Migration::Manifest(add_check)),
     ("add_points", Migration::Manifest(add_points)),
     ("add_defaults", Migration::Manifest(add_defaults)),
     ("add_seed_rules", Migration::Manifest(add_seed_rules)),
     ("add_roles", Migration::Manifest(add_roles)),
+    ("hide_logins", Migration::Manifest(hide_logins)),
     ("clear_virtual_machine", Migration::Manifest(clear_virtual_machine)),
     ("clear_unused_snapshots", Migration::Manifest(clear_unused_snapshots)),
     ("clear_unused_snapshot_axis", Migration::Line(clear_unused_snapshot_axis)),
@@ -105,6 +106,16 @@ fn add_roles(manifest: &mut Json) {
     let most = replicas.as_array().map_or(replicas.as_u64(), |all| all.iter().filter_map(Json::as_u64).max());
     if most >= Some(hosts) {
         manifest["host"]["roles"] = "clients beside the first replica".into();
+    }
+}
+
+/// Removes the logins from the descriptions of systems, so that no report or export passes them on.
+fn hide_logins(manifest: &mut Json) {
+    let protocols = manifest.get_mut("protocols").and_then(Json::as_object_mut);
+    for about in protocols.into_iter().flat_map(Map::values_mut) {
+        if let Some(Json::String(text)) = about.pointer_mut("/description/text") {
+            *text = stored_description(text);
+        }
     }
 }
 
