@@ -610,7 +610,7 @@ fn an_untunable_request_is_a_usage_error() {
         fails(&said, 2, &[says]);
     };
     refused("max-throughput", "pp99<5ms", &[], "did you mean `p99`?");
-    refused("min-traffic", "residue<1", &[], "which only gossip, swim, crdt and database have");
+    refused("min-traffic", "residue<1", &[], "which only gossip, crdt, database and swim have");
     refused("max-throughput", "p99<5ms", &["--set", "replicas=[3,5]"], "`replicas` has several values");
     refused("max-throughput", "p99<5ms", &["--set", "tune=[batch.windw]"], "did you mean `batch.window`?");
     refused("max-throughput", "p99<0ms", &[], "`p99<0ms` cannot be met");

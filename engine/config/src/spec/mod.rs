@@ -24,7 +24,6 @@
 //! - Equal settings compare equal however they are written: coordinates and [`Spec::to_toml`] use the shortest exact form.
 //!
 //! ```
-//! # use quorumbench_harness as quorumbench;
 //! use quorumbench_config::spec::{Arrival, Spec};
 //!
 //! let text = r#"

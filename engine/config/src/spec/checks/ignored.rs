@@ -116,7 +116,7 @@ fn add(found: &mut Vec<Ignored>, name: String, place: String, counterpart: Optio
 }
 
 /// Returns the keys whose values are not their defaults.
-fn changed(settings: &[Vec<Value>]) -> impl Iterator<Item = &'static Key> {
+pub fn changed(settings: &[Vec<Value>]) -> impl Iterator<Item = &'static Key> {
     let keys = point_keys().iter().zip(settings);
     keys.filter(|(key, values)| key.default_value().is_some_and(|usual| **values != [usual])).map(|(key, _)| *key)
 }
@@ -159,9 +159,6 @@ fn transports(settings: &[Vec<Value>]) -> impl Iterator<Item = TransportName> {
     settings[keys::position(&TRANSPORT)].iter().filter_map(|value| transport_named(&value.to_string()))
 }
 
-fn is(key: &Key, other: &Key) -> bool {
+pub fn is(key: &Key, other: &Key) -> bool {
     key.coordinate == other.coordinate
 }
-
-#[cfg(test)]
-mod tests;

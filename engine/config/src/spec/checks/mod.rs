@@ -2,7 +2,7 @@
 
 pub(super) mod caps;
 pub mod conflict;
-pub(super) mod ignored;
+pub mod ignored;
 pub(super) mod names;
 pub(super) mod netem;
 pub(super) mod timeout;

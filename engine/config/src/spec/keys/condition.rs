@@ -13,9 +13,9 @@ pub struct Condition {
 
 /// A condition on the value of another key.
 #[derive(Clone, Copy, Debug)]
-pub(in crate::spec) struct Rule {
+pub struct Rule {
     /// The other key, in an earlier row.
-    pub(in crate::spec) key: &'static Key,
+    pub key: &'static Key,
     pub(in crate::spec) allows: Allows,
 }
 
@@ -53,7 +53,7 @@ impl Condition {
         Self { outer: Some(outer), ..self }
     }
 
-    pub(in crate::spec) fn rules(self) -> impl Iterator<Item = Rule> {
+    pub fn rules(self) -> impl Iterator<Item = Rule> {
         std::iter::once(self.rule).chain(self.alternative)
     }
 }

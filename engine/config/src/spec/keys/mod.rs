@@ -521,28 +521,13 @@ pub(crate) fn is_top_level(name: &str) -> bool {
 }
 
 /// Names of the sections, in the table's order.
-pub(in crate::spec) fn sections() -> Vec<&'static str> {
+pub fn sections() -> Vec<&'static str> {
     let mut sections: Vec<_> = all().map(|key| key.section).filter(|section| !section.is_empty()).collect();
     sections.dedup();
     sections
 }
 
 /// Index of a key in the table.
-pub(in crate::spec) fn position(key: &Key) -> usize {
+pub fn position(key: &Key) -> usize {
     point_keys().iter().position(|each| each.coordinate == key.coordinate).expect("keys are made by the table")
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn coordinates_are_unique() {
-        for (index, key) in point_keys().iter().enumerate() {
-            assert_eq!(position(key), index, "coordinates and overrides go by {}", key.coordinate);
-            assert!(!key.doc.is_empty() && !key.doc.ends_with('.'), "{key}");
-        }
-        let distinct: std::collections::BTreeSet<_> = sections().into_iter().collect();
-        assert_eq!(sections().len(), distinct.len(), "each section is in one piece");
-    }
 }

@@ -41,7 +41,7 @@ impl Rule {
         !self.key.axis || point.coordinate(self.key).is_some_and(|value| self.allows(value))
     }
 
-    pub(in crate::spec) fn allows(self, value: &Value) -> bool {
+    pub fn allows(self, value: &Value) -> bool {
         match (self.allows, value) {
             (Allows::Names(allows), Value::Choice(name)) => allows(name),
             (Allows::Name(allowed), Value::Choice(name)) => allowed == *name,
@@ -55,7 +55,7 @@ impl Rule {
     }
 
     /// Describes the allowed values, to complete "set it to ...".
-    pub(in crate::spec) fn allowed(self) -> String {
+    pub fn allowed(self) -> String {
         match self.key.values() {
             Kind::Switch => self.allows(&Value::Switch(true)).to_string(),
             Kind::Regions => "round-trip times".into(),
@@ -78,19 +78,4 @@ impl Rule {
 /// Formats the values as in a config, joined by "or".
 pub(in crate::spec) fn listed(values: &[Value]) -> String {
     values.iter().map(Value::to_toml).collect::<Vec<_>>().join(" or ")
-}
-
-#[cfg(test)]
-mod tests {
-    use crate::spec::keys::{point_keys, position};
-
-    #[test]
-    fn a_key_comes_after_the_keys_that_it_depends_on() {
-        for (index, key) in point_keys().iter().enumerate() {
-            for rule in key.condition.iter().flat_map(|condition| condition.rules()) {
-                assert!(position(rule.key) < index && (rule.key.axis || !key.axis), "{key}");
-                assert!(!rule.allowed().is_empty() && key.default.is_some(), "{key}");
-            }
-        }
-    }
 }

@@ -207,31 +207,8 @@ A latency has any percentile above 0 and below 100, computed from its stored his
 
 #[cfg(test)]
 mod tests {
-    use std::collections::BTreeSet;
 
     use super::*;
-
-    #[test]
-    fn names_definitions_and_places_are_unique() {
-        for of in [|metric: Metric| metric.name, |metric: Metric| metric.definition, |metric: Metric| metric.place] {
-            assert_eq!(Metric::all().map(of).collect::<BTreeSet<_>>().len(), Metric::all().count());
-        }
-    }
-
-    #[test]
-    fn kinds_name_their_own_figures() {
-        for kind in RESULT_KINDS.iter() {
-            for name in kind.main.iter().chain(kind.progress).chain([&kind.goal, &kind.delay]) {
-                assert!(kind.metrics().any(|metric| metric.name == *name), "{name}");
-            }
-        }
-    }
-
-    #[test]
-    fn the_head_of_a_column_names_its_figure() {
-        assert!(Metric::all().all(|metric| Metric::named(&metric.title()) == Some(metric)));
-        assert_eq!([Metric::named("No_Service"), Metric::named("nonsense")], [Some(Metric::known("no-service")), None]);
-    }
 
     #[test]
     fn readers_see_the_usual_name_first() {

@@ -520,7 +520,7 @@ pub(in crate::spec) fn uneven_links(
 
 /// Explains why a key has no effect whatever its value: returns rules of which none holds. They are the key's own, or those
 /// of a key that it depends on.
-pub(in crate::spec) fn hindrance(key: &Key, settings: &[Vec<Value>]) -> Option<Vec<Rule>> {
+pub fn hindrance(key: &Key, settings: &[Vec<Value>]) -> Option<Vec<Rule>> {
     key.clauses().find_map(|rules| {
         let allows = |rule: &&Rule| chosen(rule, settings).iter().any(|value| rule.allows(value));
         let mut why = None;

@@ -11,7 +11,6 @@ pub(crate) use quorumbench_transports::quic::{Cipher, Streams as QuicStreams};
 pub(crate) use quorumbench_transports::shape::Distribution as JitterDistribution;
 
 use crate::fault_kinds::FaultName;
-pub use crate::spec::settings::protocol::ProtocolName;
 
 /// Lets keys choose the variants of these enums by name.
 #[macro_export]
@@ -186,20 +185,6 @@ impl ReadsMode {
             Self::Stale => Some(Feature::StaleReads),
         }
     }
-
-    /// Returns whether the protocol can read in this way.
-    pub(in crate::spec) fn is_had_by(self, protocol: ProtocolName) -> bool {
-        self == Self::Stale && protocol.merges() || self.feature().is_none_or(|feature| protocol.has(feature))
-    }
-
-    /// Returns whether any replica may answer.
-    pub const fn is_anywhere(self, protocol: ProtocolName) -> bool {
-        match self {
-            Self::Stale => !protocol.merges(),
-            Self::Index => protocol.has_sync(),
-            Self::Log | Self::Lease => false,
-        }
-    }
 }
 
 names! {
@@ -217,7 +202,7 @@ pub(in crate::spec) const TCP: Choice = Choice {
 };
 
 /// Choices of `cluster.transport`: `tcp` and every transport.
-pub(crate) const TRANSPORTS: &[Choice] = &{
+pub const TRANSPORTS: &[Choice] = &{
     let mut choices = [TCP; TransportName::CHOICES.len() + 1];
     let mut index = 1;
     while index < choices.len() {
@@ -238,21 +223,5 @@ names! {
         Auto = "auto": "if the load reads or compares values",
         On = "on": "always",
         Off = "off": "never: the store begins empty",
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn names_lead_back() {
-        for &protocol in ProtocolName::all() {
-            assert_eq!(ProtocolName::named(protocol.name()), Some(protocol));
-            assert_eq!(protocol.is_baseline(), protocol.purpose().starts_with("baseline: "));
-        }
-        assert_eq!(TransportName::named("tokio-tcp"), Some(TransportName::TokioTcp));
-        assert_eq!(MachineName::named("Null"), None, "names are exact");
-        assert_eq!(format!("{:>6}|{:<6}", Wait::Spin, Wait::Block), "  spin|block ");
     }
 }

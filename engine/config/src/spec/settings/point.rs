@@ -519,16 +519,6 @@ mod tests {
     use crate::spec::Spec;
 
     #[test]
-    fn a_process_gets_the_values_of_a_familys_keys() {
-        let set = ["machine=bank", "groups=2", "retry=[1ms,1.5s]"].map(String::from);
-        let spec = Spec::parse("name = 'x'", "x", &set).unwrap_or_else(|error| panic!("{error}"));
-        let retry = Spec::keys().iter().find(|key| key.coordinate == "retry").expect("a key of transactions");
-        let there = |point: &Point| postcard::from_bytes::<Point>(&postcard::to_allocvec(point).expect("written"));
-        let values: Vec<Duration> = spec.points().iter().map(|point| there(point).expect("read").get(retry)).collect();
-        assert_eq!(values, [Duration::from_millis(1), Duration::from_millis(1500)]);
-    }
-
-    #[test]
     fn a_point_goes_to_a_process_as_it_is() {
         let all = ["transport=[uring,sim]", "machine=kv", "protocol=[raft,multipaxos]", "keys=[uniform:7,zipf:9:0.5]"];
         let more = ["round_trips=a-b 5ms", "arrival=[poisson,closed]", "bind=::1", "zero_copy_threshold=1KiB"];

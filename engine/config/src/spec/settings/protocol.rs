@@ -12,7 +12,7 @@ use serde::de::Error as _;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use super::consensus;
-use super::names::choices;
+use super::names::{ReadsMode, choices};
 use super::protocol_info::{ExperimentKind, ProtocolInfo, Role};
 use crate::installed::Installed;
 use crate::spec::parsing::description_file::DescriptionFile;
@@ -231,6 +231,22 @@ impl ProtocolName {
     /// Returns whether a leader may answer reads alone while it holds a lease.
     pub(crate) const fn has_leases(self) -> bool {
         self.has(Feature::LeaseReads)
+    }
+}
+
+impl ReadsMode {
+    /// Returns whether the protocol can read in this way.
+    pub(in crate::spec) fn is_had_by(self, protocol: ProtocolName) -> bool {
+        self == Self::Stale && protocol.merges() || self.feature().is_none_or(|feature| protocol.has(feature))
+    }
+
+    /// Returns whether any replica may answer.
+    pub const fn is_anywhere(self, protocol: ProtocolName) -> bool {
+        match self {
+            Self::Stale => !protocol.merges(),
+            Self::Index => protocol.has_sync(),
+            Self::Log | Self::Lease => false,
+        }
     }
 }
 

@@ -5,12 +5,12 @@
 //! follow from the seed and are the same on any machine.
 //!
 //! ```
-//! # use quorumbench_harness as quorumbench;
 //! use std::sync::atomic::AtomicBool;
 //!
 //! use quorumbench_families::stores::crdt::converge;
 //! use quorumbench_config::spec::Spec;
 //!
+//! quorumbench_harness::family::install([&quorumbench_families::stores::FAMILY]);
 //! let config = r#"
 //!     name = "doctest"
 //!     cluster = { protocol = "crdt", transport = "sim", nodes = 8 }

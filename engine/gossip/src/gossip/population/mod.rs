@@ -6,12 +6,12 @@
 //! when the round began. Time is counted in rounds only, so the results are the same on any machine.
 //!
 //! ```
-//! # use quorumbench_harness as quorumbench;
 //! use quorumbench_gossip::gossip::population::Population;
 //! use quorumbench_gossip::gossip::settings::Gossip;
 //! use quorumbench_config::spec::Spec;
 //! use quorumbench_protocols::Prng;
 //!
+//! quorumbench_harness::family::install([&quorumbench_gossip::gossip::FAMILY]);
 //! let config = r#"
 //!     name = "doctest"
 //!     cluster = { protocol = "gossip", transport = "population", nodes = 1000 }

@@ -17,7 +17,6 @@
 //! hard key does not prevent the check of the others. With few clients per key, a search stays far below them.
 //!
 //! ```
-//! # use quorumbench_harness as quorumbench;
 //! use quorumbench_harness::check::{History, linearizability};
 //!
 //! let history = r#"{"client":0,"op":"put","key":"a","value":"x","invoke_ns":1,"return_ns":3,"result":"ok"}

@@ -224,22 +224,3 @@ fn lacks_tail(line: &Json, metric: Metric) -> bool {
         .zip(metric.commands(line))
         .is_some_and(|(quantile, count)| (1..commands_beyond(quantile, 1)).contains(&count))
 }
-
-#[cfg(test)]
-mod tests {
-    use serde_json::json;
-
-    use super::*;
-    use crate::diagnosis::doubts::failing;
-
-    #[test]
-    fn an_unfinished_outage_without_a_fault_meets_no_limit_on_downtime() {
-        let downtime = Metric::known("downtime");
-        for is_lower_bound in [false, true] {
-            let line = json!({"timeline": {}, "longest_wait": {"length_ns": 600, "is_lower_bound": is_lower_bound}});
-            assert_eq!(downtime.limited_value(&line), Some(600.0));
-            let code = failing(&[line], downtime, &[downtime]).map(|doubt| doubt.kind.code);
-            assert_eq!(code, is_lower_bound.then_some(ENDLESS));
-        }
-    }
-}

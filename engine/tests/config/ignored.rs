@@ -2,9 +2,12 @@
 
 use std::collections::BTreeMap;
 
-use super::*;
-use crate::spec::settings::names::TRANSPORTS;
-use crate::spec::{Kind, Spec};
+use quorumbench_config::spec::checks::ignored::{changed, is};
+use quorumbench_config::spec::keys::{EMULATION, PROTOCOL, TRANSPORT};
+use quorumbench_config::spec::parsing::expand::hindrance;
+use quorumbench_config::spec::settings::names::TRANSPORTS;
+use quorumbench_config::spec::{Key, TransportName, Value};
+use quorumbench_config::spec::{Kind, Spec};
 
 fn note(config: &str, overrides: &[&str]) -> String {
     let overrides: Vec<String> = overrides.iter().map(ToString::to_string).collect();
@@ -88,7 +91,7 @@ fn config_with(key: &'static Key, mut settings: BTreeMap<String, String>) -> Opt
     let is_valid = |settings: &BTreeMap<String, String>| Spec::parse(&toml_text(settings), "x.toml", &[]);
     for _ in 0..4 {
         let spec = is_valid(&settings).ok()?;
-        let Some(rules) = hindrance(key, &spec.settings) else { break };
+        let Some(rules) = hindrance(key, &settings_of(&spec)) else { break };
         let mut open = rules.into_iter().filter(|rule| !is(rule.key, &PROTOCOL) && !is(rule.key, &TRANSPORT));
         let rule = open.next()?;
         let changes = other_values(rule.key).into_iter().map(|value| {
@@ -104,7 +107,7 @@ fn config_with(key: &'static Key, mut settings: BTreeMap<String, String>) -> Opt
         changed.insert(key.full(), value);
         changed
     });
-    let is_changed = |spec: Spec| changed(&spec.settings).any(|each| is(each, key)) && spec.uses(key);
+    let is_changed = |spec: Spec| changed(&settings_of(&spec)).any(|each| is(each, key)) && spec.uses(key);
     changes.into_iter().find(|changed| is_valid(changed).is_ok_and(is_changed))
 }
 
@@ -130,7 +133,7 @@ fn no_key_vanishes_on_any_transport() {
         ("gossip", "sim", "gossip.interest = 'blind'\ngossip.exchange = 'push'\nload.stream = true\n"),
         ("etcd", "tcp", "etcd.endpoints = '127.0.0.1:1'\n"),
     ];
-    let protocols = crate::spec::ProtocolName::all().iter().filter(|protocol| !protocol.is_guest());
+    let protocols = quorumbench_config::spec::ProtocolName::all().iter().filter(|protocol| !protocol.is_guest());
     let mut bases = bases.map(|(protocol, transport, more)| (protocol, transport, more.to_owned())).to_vec();
     for name in protocols.map(|protocol| protocol.name()) {
         // Some values are valid only with fewer nodes, or in a longer run.
@@ -139,7 +142,7 @@ fn no_key_vanishes_on_any_transport() {
         bases.push((name, "population", String::new()));
     }
     let mut untried = Vec::new();
-    for &key in point_keys().iter().filter(|key| key.default.is_some() && !key.is_own && !is(key, &TRANSPORT)) {
+    for &key in Spec::keys().iter().filter(|key| key.default.is_some() && !key.is_own && !is(key, &TRANSPORT)) {
         let config = bases.iter().find_map(|(protocol, transport, more)| {
             let text =
                 format!("name = 'x'\ncluster.protocol = '{protocol}'\ncluster.transport = '{transport}'\n{more}");
@@ -154,11 +157,16 @@ fn no_key_vanishes_on_any_transport() {
         for transport in TRANSPORTS {
             // A refusal loses nothing either.
             let Ok(spec) = Spec::parse(&config, "x.toml", &[format!("transport={}", transport.name)]) else { continue };
-            let is_kept = changed(&spec.settings).any(|each| is(each, key)) && spec.uses(key);
+            let is_kept = changed(&settings_of(&spec)).any(|each| is(each, key)) && spec.uses(key);
             let is_named = spec.ignored().contains(&name) && spec.note().unwrap_or_default().contains(&name);
             let is_needless = is(key, &EMULATION) && transport.name == TransportName::Sim.name();
             assert!(is_kept != is_named || is_needless, "{key} over {}:\n{config}", transport.name);
         }
     }
     assert_eq!(untried, [""; 0], "no config gives these keys an effect");
+}
+
+/// Returns the values of all keys, in their order.
+fn settings_of(spec: &Spec) -> Vec<Vec<Value>> {
+    Spec::keys().iter().map(|key| spec.values(key).to_vec()).collect()
 }
