@@ -174,3 +174,8 @@ fn bare_wheel(nodes: u64, seed: u64) -> u64 {
 
 criterion_group!(benches, contacts, events);
 criterion_main!(benches);
+
+#[ctor::ctor]
+fn install_families() {
+    quorumbench_cli::install_families(Vec::new());
+}

@@ -42,3 +42,8 @@ fn events(criterion: &mut Criterion) {
 
 criterion_group!(benches, events);
 criterion_main!(benches);
+
+#[ctor::ctor]
+fn install_families() {
+    quorumbench_cli::install_families(Vec::new());
+}

@@ -2,6 +2,6 @@
 
 #![no_main]
 
-libfuzzer_sys::fuzz_target!(|data: &[u8]| {
+libfuzzer_sys::fuzz_target!(init: quorumbench_fuzz::init(), |data: &[u8]| {
     quorumbench_fuzz::inputs::parse(data);
 });

@@ -9,3 +9,8 @@ pub mod quic;
 mod relay;
 pub mod replies;
 pub mod wal;
+
+/// Installs the families, whose keys and protocols the inputs name. A target calls this before its first input.
+pub fn init() {
+    quorumbench_cli::install_families(Vec::new());
+}

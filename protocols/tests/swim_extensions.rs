@@ -136,9 +136,7 @@ fn memberlist_asks_no_suspect_for_an_indirect_ping() {
 fn memberlist_exchanges_no_list_in_its_first_interval() {
     for (follows_memberlist, seconds) in [(false, 0..30), (true, 30..60)] {
         let config = SwimConfig { period: 200 * SECOND, ack_timeout: 100 * SECOND, ..SwimConfig::new(NodeId(0), 6) };
-        let mut extensions = SwimExtensions::default();
-        extensions.sync_interval = 30 * SECOND;
-        extensions.follows_memberlist = follows_memberlist;
+        let extensions = SwimExtensions { sync_interval: 30 * SECOND, follows_memberlist, ..SwimExtensions::default() };
         let mut node = Swim::new(config, extensions, 1);
         step(&mut node, Nanos::ZERO, Input::Timeout);
         assert!(seconds.contains(&(node.deadline().0 / SECOND)));
@@ -199,9 +197,7 @@ fn gossip_goes_to_distinct_members_and_only_while_there_is_news() {
         transmissions: 7,
         ..SwimConfig::new(NodeId(0), 5)
     };
-    let mut extensions = SwimExtensions::default();
-    extensions.gossip_interval = SECOND;
-    extensions.gossip_fanout = 4;
+    let extensions = SwimExtensions { gossip_interval: SECOND, gossip_fanout: 4, ..SwimExtensions::default() };
     let mut node = Swim::new(config, extensions, 1);
     step(&mut node, Nanos::ZERO, Input::Timeout);
     assert_eq!(node.deadline(), Nanos(50 * SECOND));

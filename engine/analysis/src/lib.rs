@@ -1,4 +1,6 @@
 //! Analysis of results: tables and answers, the report, comparisons, histories and exports.
+//!
+//! **This crate is internal, and any release may change it.**
 
 pub mod answer;
 mod bottlenecks;

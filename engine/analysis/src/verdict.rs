@@ -50,12 +50,14 @@ impl Verdict {
     }
 
     /// Returns the graver of two verdicts, or the first if they are equally grave.
+    #[must_use]
     pub fn and(self, other: Self) -> Self {
         let gravity = |verdict: &Self| (verdict.failure(), *verdict != Self::Passed);
         if gravity(&other) > gravity(&self) { other } else { self }
     }
 
     /// Names the run that the reason is about, such as `the base build`.
+    #[must_use]
     pub fn of(self, subject: &str) -> Self {
         match self {
             Self::Passed => self,
@@ -65,6 +67,7 @@ impl Verdict {
     }
 
     /// Fails a verdict that did not reach standard output. `printed` is the exit code of printing it.
+    #[must_use]
     pub fn and_printed(self, printed: u8) -> Self {
         if printed == 0 { self } else { self.and(Self::failed(Failure::Incomplete, "the result was not printed")) }
     }

@@ -118,7 +118,6 @@ pub enum FaultKind {
 
 /// A share or a factor, in billionths, so that faults can be compared exactly.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct Ratio(u64);
 
 impl Ratio {
@@ -153,7 +152,6 @@ pub enum Target {
 
 /// Several nodes of a cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub enum Nodes {
     /// The replicas with these ids.
     Ids(PeerSet),

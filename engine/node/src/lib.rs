@@ -1,6 +1,6 @@
 //! The code that quorumbench measures: load, clients and replicas, and the virtual time that they can run in.
 //!
-//! **This crate is internal, and any release may change it.** Programs use the crate `quorumbench`, which exports the stable part.
+//! **This crate is internal, and any release may change it.**
 //!
 //! Nothing here knows a config or a result. A [`Node`](replica::node::Node) and a [`Client`](client::Client) perform no I/O and
 //! read no clock: the crate `quorumbench-harness` gives them the time, and carries their frames. Only the

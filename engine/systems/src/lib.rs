@@ -1,5 +1,7 @@
 //! Systems: key-value services that run as processes of their own, such as etcd, under the engine's load, faults and checks.
 //!
+//! **This crate is internal, and any release may change it.** Programs use `quorumbench::systems`.
+//!
 //! | place | content |
 //! |---|---|
 //! | `adapter/` | the contract that a system implements ([`System`], [`SystemSession`]), and the connections to its members |
@@ -8,9 +10,8 @@
 //! | `cluster/` | starts the members (`members.rs`, `formation.rs`) or finds them (`attach.rs`, `removal.rs`), runs their trial (`trial.rs`), warms them up (`warm_up.rs`), injects faults (`faults.rs`), and carries the clients' commands to them (`gateway.rs`) |
 //! | the other files | the rules, results and check that all systems share |
 //!
-//! Lower layers read a system's config and carry its report, in `spec/derived/systems.rs`, `spec/faults/systems.rs`,
-//! `spec/parsing/description_file.rs`, `cluster/reports/system.rs`, and `SystemFacts`. The rules for its
-//! bottlenecks are with all others, in `diagnosis/bottleneck/in_flight.rs`. The option `--system` is in
+//! `SystemInfo` (`info.rs`) has an adapter's limits. The crate `config` reads a system's keys and faults from its `SystemFacts`. The harness
+//! carries its report (`cluster/reports/system.rs`), and finds its bottlenecks (`diagnosis/bottleneck/in_flight.rs`). The option `--system` is in
 //! `engine/cli/src/run/systems.rs`, and the tests are in `engine/tests/systems/`.
 
 pub(crate) mod adapter;

@@ -278,7 +278,7 @@ fn a_seed_says_it_all() {
     assert_eq!(run(point, 7, 1), run(point, 7, 3), "however many threads there are");
     assert_ne!(run(point, 7, 1), run(point, 8, 1));
     let stopped = AtomicBool::new(true);
-    assert_eq!(epidemic(500, &Gossip::of(&point), 7, 2, &stopped, &mut |_| ()), None);
+    assert_eq!(epidemic(500, &Gossip::of(point), 7, 2, &stopped, &mut |_| ()), None);
 }
 
 /// Combines all rules that are valid together.

@@ -139,7 +139,7 @@ fn members_come_and_go() {
     let outcomes = |jobs| {
         let mut outcomes = Vec::new();
         run_many(1, count, jobs, &|| true, |seed| run::<Raft>(seed, &moving, None), &mut |outcome| {
-            outcomes.push(outcome)
+            outcomes.push(outcome);
         });
         outcomes
     };

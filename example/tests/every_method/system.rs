@@ -95,7 +95,7 @@ impl SystemSession for Session {
     }
 
     fn gives_up_after(&mut self, silence: Duration) -> bool {
-        silence > Duration::from_secs(60)
+        silence > Duration::from_secs(45)
     }
 
     fn close(&mut self, _: &mut SessionBuffers) {

@@ -44,6 +44,7 @@
 //! assert_eq!(outcome.finding, TuneConclusion::Found { settings: batch(8) });
 //! # Ok::<(), quorumbench_cli::tune::SloError>(())
 //! ```
+#![expect(clippy::large_types_passed_by_value, reason = "an objective is copied a few times for each trial")]
 
 mod axes;
 mod caps;

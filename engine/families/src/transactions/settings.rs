@@ -72,11 +72,7 @@ impl Transactions {
 
 impl CallSettings {
     pub(super) fn of(point: &Point) -> Self {
-        let mut sequencing = Sequencing::default();
-        sequencing.serial = point.get(&keys::SERIAL);
-        sequencing.marks = point.get(&keys::MARKS);
-        sequencing.handover = point.get(&keys::HANDOVER);
-        sequencing.failing_step = point.get::<Option<u16>>(&keys::FAILING_STEP).map(|step| step as u8 - 1);
+        let sequencing = Sequencing { serial: point.get(&keys::SERIAL), marks: point.get(&keys::MARKS), handover: point.get(&keys::HANDOVER), failing_step: point.get::<Option<u16>>(&keys::FAILING_STEP).map(|step| step as u8 - 1) };
         Self {
             sequencing,
             step: point.get(&keys::STEP),

@@ -51,7 +51,7 @@ fn runs_there(point: &Point) -> Option<Conflict> {
         message: format!(
             "{TRANSPORT} \"{transport}\" with {PROTOCOL} \"{protocol}\": only gossip runs on that transport"
         ),
-        help: format!("set {PROTOCOL} to \"{}\", or use another transport", GOSSIP_PROTOCOL),
+        help: format!("set {PROTOCOL} to \"{GOSSIP_PROTOCOL}\", or use another transport"),
     })
 }
 

@@ -104,15 +104,7 @@ fn rules(point: &Point) -> SwimConfig {
 }
 
 fn extensions(point: &Point) -> SwimExtensions {
-    let mut extensions = SwimExtensions::default();
-    extensions.gossip_interval = nanoseconds(point, &GOSSIP_INTERVAL);
-    extensions.gossip_fanout = point.get(&GOSSIP_FANOUT);
-    extensions.lifeguard = point.get(&LIFEGUARD);
-    extensions.confirmations = point.get(&CONFIRMATIONS);
-    extensions.rejoin = point.get(&REJOIN);
-    extensions.sync_interval = nanoseconds(point, &SYNC_INTERVAL);
-    extensions.reconnect_interval = nanoseconds(point, &RECONNECT_INTERVAL);
-    extensions.newcomers = point.get(&NEWCOMERS);
+    let mut extensions = SwimExtensions { gossip_interval: nanoseconds(point, &GOSSIP_INTERVAL), gossip_fanout: point.get(&GOSSIP_FANOUT), lifeguard: point.get(&LIFEGUARD), confirmations: point.get(&CONFIRMATIONS), rejoin: point.get(&REJOIN), sync_interval: nanoseconds(point, &SYNC_INTERVAL), reconnect_interval: nanoseconds(point, &RECONNECT_INTERVAL), newcomers: point.get(&NEWCOMERS), ..SwimExtensions::default() };
     if point.get::<Scaling>(&SCALING) == Scaling::Memberlist {
         extensions.follows_memberlist = extensions.lifeguard;
         // memberlist sets the timer just after a period's end, so a death is too late for the ping that begins a later period.

@@ -10,8 +10,6 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value as Json};
 
-#[cfg(doc)]
-use super::POINT_SCHEMA;
 use super::bottleneck::Bottleneck;
 use super::counters::OwnCount;
 use super::operations::ByOperation;
@@ -28,7 +26,7 @@ use crate::cluster::{Connections, CpuLayout, LongestWait, Memory, NodeUses, Stag
 #[derive(Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[schemars(rename = "PointResult")]
 pub struct PointRecord {
-    /// Version of this format: [`POINT_SCHEMA`].
+    /// Version of this format: `quorumbench.point/1`.
     pub schema: String,
     /// The experiment's name.
     pub name: String,

@@ -8,7 +8,8 @@ use quorumbench_config::text::folded;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::{Percentiles, encode_histogram};
+use quorumbench_config::text::histograms::encode_histogram;
+use super::{Percentiles};
 use crate::cluster::RegionTimes;
 
 /// Response times by the region of the client.

@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::decode_histogram;
+use quorumbench_config::text::histograms::decode_histogram;
 use super::percentiles::Percentiles;
 use super::point_warning::{CPU_QUOTA, OVERLOADED, SATURATED};
 use super::record::PointRecord;

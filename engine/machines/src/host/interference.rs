@@ -104,6 +104,7 @@ pub struct CoreUse {
 
 impl CoreUse {
     /// Returns the use of both sets of cores together.
+    #[must_use]
     pub fn plus(self, other: Self) -> Self {
         Self { whole: self.whole + other.whole, used: self.used + other.used, stolen: self.stolen + other.stolen }
     }

@@ -10,7 +10,6 @@ use crate::spec::settings::point::{Arrival, Batch, Point};
 
 /// The value of a key from which another key is the limit.
 #[derive(Clone, Copy, Debug)]
-#[non_exhaustive]
 pub struct Cap {
     pub key: &'static Key,
     /// This value of the key and all higher ones give the same cluster.

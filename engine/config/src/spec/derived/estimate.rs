@@ -47,6 +47,7 @@ impl Point {
     }
 
     /// Returns the point with so many trials, or with the most that its key takes.
+    #[must_use]
     pub fn with_trials(&self, trials: usize) -> Self {
         let (key, _) = self.trials();
         let most = if let Kind::Count { max, .. } = key.kind { max } else { u64::MAX };

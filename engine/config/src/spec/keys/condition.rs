@@ -44,11 +44,13 @@ pub const fn when(key: &'static Key, allows: Allows) -> Condition {
 }
 
 impl Condition {
+    #[must_use]
     pub const fn or(self, key: &'static Key, allows: Allows) -> Self {
         assert!(self.alternative.is_none(), "a condition has at most two rules");
         Self { alternative: Some(Rule { key, allows }), ..self }
     }
 
+    #[must_use]
     pub const fn within(self, outer: &'static Self) -> Self {
         Self { outer: Some(outer), ..self }
     }

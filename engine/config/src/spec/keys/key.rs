@@ -114,21 +114,25 @@ impl Key {
     }
 
     /// Gives the key an effect only where the earlier `key` has one of these values.
+    #[must_use]
     pub const fn when(self, key: &'static Self, allows: Allows) -> Self {
         self.only(when(key, allows))
     }
 
     /// Gives the key an effect only under a condition that has several rules, or that keys share.
+    #[must_use]
     pub const fn only(self, condition: Condition) -> Self {
         Self { condition: Some(condition), ..self }
     }
 
     /// Marks a key that describes the workload, the failures, or the size that these require.
+    #[must_use]
     pub const fn given(self) -> Self {
         Self { is_given: Some(true), ..self }
     }
 
     /// Marks a key of the load or the network that users choose.
+    #[must_use]
     pub const fn chosen(self) -> Self {
         Self { is_given: Some(false), ..self }
     }
@@ -144,24 +148,29 @@ impl Key {
     }
 
     /// Marks a key that [`Point::get`] reads, and that therefore has no field.
+    #[must_use]
     pub const fn of_family(self) -> Self {
         Self { is_of_family: true, ..self }
     }
 
     /// Marks a key of a family that runs trials.
+    #[must_use]
     pub const fn of_trials(self) -> Self {
         self.of_family().without_commands()
     }
 
+    #[must_use]
     pub const fn known_as(self, coordinate: &'static str) -> Self {
         Self { coordinate, ..self }
     }
 
     /// Sets the function that stores a value, where that is not one field of the point.
+    #[must_use]
     pub const fn applied_by(self, apply: fn(&mut Draft, &Value)) -> Self {
         Self { apply, ..self }
     }
 
+    #[must_use]
     pub const fn or_auto(self) -> Self {
         Self { takes_auto: true, ..self }
     }

@@ -180,42 +180,52 @@ impl Metric {
         Self { rank, ..self }
     }
 
+    #[must_use]
     pub const fn compared(self) -> Self {
         Self { by_default: true, ..self }
     }
 
+    #[must_use]
     pub const fn or_larger(self, place: &'static str) -> Self {
         Self { second_place: Some(place), ..self }
     }
 
+    #[must_use]
     pub const fn summed(self) -> Self {
         Self { combine: Combine::Sum, ..self }
     }
 
+    #[must_use]
     pub const fn at_worst(self) -> Self {
         Self { combine: Combine::Worst, ..self }
     }
 
+    #[must_use]
     pub const fn theory(self, place: &'static str) -> Self {
         Self { theories: [Some(place), None], ..self }
     }
 
+    #[must_use]
     pub const fn or_theory(self, place: &'static str) -> Self {
         Self { theories: [self.theories[0], Some(place)], ..self }
     }
 
+    #[must_use]
     pub const fn shown_if(self, place: &'static str) -> Self {
         Self { shown_if: Some(place), ..self }
     }
 
+    #[must_use]
     pub const fn unless_zero(self) -> Self {
         self.shown_if(self.place)
     }
 
+    #[must_use]
     pub const fn doubted_if(self, place: &'static str) -> Self {
         Self { doubted_if: Some(place), ..self }
     }
 
+    #[must_use]
     pub const fn measured_if(self, place: &'static str) -> Self {
         Self { measured_if: Some(place), ..self }
     }
@@ -224,14 +234,17 @@ impl Metric {
         Self { also_limited: places, ..self }
     }
 
+    #[must_use]
     pub const fn awaited(self, is_awaited: fn(&Json, usize) -> bool) -> Self {
         Self { is_awaited, ..self }
     }
 
+    #[must_use]
     pub const fn only_with(self, option: &'static str) -> Self {
         Self { option, ..self }
     }
 
+    #[must_use]
     pub const fn in_units_of(self, axis: &'static str) -> Self {
         Self { unit_axis: Some(axis), ..self }
     }
@@ -241,14 +254,17 @@ impl Metric {
         Self { is_in_periods: true, ..self }
     }
 
+    #[must_use]
     pub const fn of_trials(self) -> Self {
         Self { is_share_of_trials: true, ..self }
     }
 
+    #[must_use]
     pub const fn finished_in(self, share: &'static str) -> Self {
         Self { finished_in: Some(share), ..self }
     }
 
+    #[must_use]
     pub const fn repeated(self) -> Self {
         Self { is_repeated: true, ..self }
     }

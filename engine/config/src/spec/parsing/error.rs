@@ -139,6 +139,7 @@ impl Complaint {
         Self { message: message.into(), help: None }
     }
 
+    #[must_use]
     pub fn help(self, help: impl Into<String>) -> Self {
         Self { help: Some(help.into()), ..self }
     }

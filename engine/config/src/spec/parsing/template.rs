@@ -49,6 +49,7 @@ impl Template {
     }
 
     /// Replaces the placeholders that have a value. A value becomes text, so braces in it are never replaced in turn.
+    #[must_use]
     pub fn fill(&self, value_of: &dyn Fn(&str) -> Option<String>) -> Self {
         let mut filled = Self::default();
         for part in &self.parts {

@@ -108,7 +108,6 @@ names! {
 
 names! {
     /// Assignment of nodes to threads.
-    #[non_exhaustive]
     ThreadsName {
         Own = "own": "each node has a thread of its own, as in a deployment",
         Shared = "shared": "a thread for each core, on which its nodes take turns: for closed loops with fewer cores than nodes",

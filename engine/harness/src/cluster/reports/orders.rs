@@ -91,6 +91,7 @@ pub struct ReplicaStatus {
 
 impl ReplicaStatus {
     /// Adds up the status of two groups.
+    #[must_use]
     pub fn plus(self, other: Self) -> Self {
         let kept = LogSize { slots: self.kept.slots + other.kept.slots, bytes: self.kept.bytes + other.kept.bytes };
         Self {

@@ -41,7 +41,6 @@ pub struct Stages {
 
 /// Mean times. Those at the leader and on the way are null unless commands go through a log of this program.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
-#[expect(clippy::struct_field_names, reason = "the names end with their unit")]
 pub struct StageTimes {
     /// From due until sent.
     pub(crate) client_ns: f64,

@@ -153,7 +153,6 @@ pub(super) fn stays_slow(result: &PointRecord) -> Option<Found> {
 
 /// The tail latency before the first fault of a repetition, and after the last.
 #[derive(Debug)]
-#[non_exhaustive]
 pub struct P99AcrossFaults {
     last_fault: usize,
     pub before_ns: f64,

@@ -140,6 +140,7 @@ pub const fn found(code: &'static str, source: Source) -> WarningKind {
 
 impl WarningKind {
     /// Sets the rule, which each repetition of a point with commands is checked against.
+    #[must_use]
     pub const fn raised_by(self, rule: fn(&Repetition<'_>) -> Option<String>) -> Self {
         Self { rule: Some(Rule::Once(rule)), ..self }
     }
@@ -150,32 +151,39 @@ impl WarningKind {
     }
 
     /// Sets the effect on a point, and the words beside its metrics. Without this, a warning is a note.
+    #[must_use]
     pub const fn marks(self, severity: WarningSeverity, mark: &'static str) -> Self {
         Self { severity, mark, ..self }
     }
 
     /// Lets candidates compare if each has at least half as much of it.
+    #[must_use]
     pub const fn unless_shared(self) -> Self {
         Self { compares_if_shared: true, ..self }
     }
 
+    #[must_use]
     pub const fn even_if_shared(self) -> Self {
         Self { compares_if_shared: false, ..self }
     }
 
+    #[must_use]
     pub const fn measured_by(self, measured_by: &'static [&'static str]) -> Self {
         Self { measured_by, ..self }
     }
 
+    #[must_use]
     pub const fn reaches(self, reaches: fn(&Json, Metric) -> bool) -> Self {
         Self { reaches, ..self }
     }
 
     /// Makes it a problem that an answer names, after these words.
+    #[must_use]
     pub const fn told(self, head: &'static str) -> Self {
         Self { telling: Telling::First(head), ..self }
     }
 
+    #[must_use]
     pub const fn told_last(self) -> Self {
         Self { telling: Telling::Last, ..self }
     }
@@ -184,14 +192,17 @@ impl WarningKind {
         Self { telling: Telling::Never, ..self }
     }
 
+    #[must_use]
     pub const fn understates(self, reason: &'static str) -> Self {
         Self { understates: Some(reason), ..self }
     }
 
+    #[must_use]
     pub const fn breaks_safety(self) -> Self {
         Self { breaks_safety: true, ..self }
     }
 
+    #[must_use]
     pub const fn of_overload(self) -> Self {
         Self { is_of_overload: true, ..self }
     }
@@ -200,11 +211,13 @@ impl WarningKind {
         Self { is_of_generator: true, ..self }
     }
 
+    #[must_use]
     pub const fn noise(self) -> Self {
         Self { is_noise: true, ..self }
     }
 
     /// Names the faults that explain it.
+    #[must_use]
     pub const fn after(self, follows_from: fn(&FaultLine) -> bool) -> Self {
         Self { follows_from, ..self }
     }

@@ -102,10 +102,12 @@ impl Finding {
         Self::new(check, Severity::Warn, what)
     }
 
+    #[must_use]
     pub fn costs(self, cost: impl Into<String>) -> Self {
         Self { cost: cost.into(), ..self }
     }
 
+    #[must_use]
     pub fn todo(self, todo: impl Into<String>) -> Self {
         Self { todo: todo.into(), ..self }
     }

@@ -65,6 +65,7 @@ impl<P: Protocol, M: Machine> Groups<P, M> {
     }
 
     /// Sets the groups of the nodes, in ascending order. Otherwise they count from 0.
+    #[must_use]
     pub fn numbered(self, groups: &[u16]) -> Self {
         let last = groups.last().copied().unwrap_or_default();
         Self { indices: (0..=last).map(|group| groups.binary_search(&group).ok()).collect(), ..self }

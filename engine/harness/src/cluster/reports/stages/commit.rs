@@ -23,7 +23,6 @@ use crate::cluster::reports::node_report::NodeReport;
 
 /// The parts of the mean commit, which add up to it.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
-#[non_exhaustive]
 pub struct CommitTimes {
     /// The wait for the disks of a quorum: their writes and syncs, and the syncs that were under way before.
     pub disk_ns: f64,
