@@ -30,7 +30,7 @@ pub(crate) fn checker(protocol: ProtocolName) -> Option<Checker> {
 }
 
 /// Returns the simulator of a protocol that has a log.
-pub(crate) fn simulator(protocol: ProtocolName) -> Option<Simulator> {
+pub fn simulator(protocol: ProtocolName) -> Option<Simulator> {
     if let Some(Checker::Log(simulator)) = checker(protocol) { Some(simulator) } else { None }
 }
 

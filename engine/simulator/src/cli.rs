@@ -45,7 +45,7 @@ pub struct SimArgs {
     /// Starts no further seed after this much real time, and finishes those under way. The number of seeds then depends
     /// on the machine
     #[arg(long, value_name = "SECONDS", value_parser = clap::value_parser!(u64).range(1..))]
-    pub(crate) seconds: Option<u64>,
+    pub seconds: Option<u64>,
     /// Prints every event
     #[arg(long)]
     trace: bool,
@@ -392,7 +392,7 @@ pub(crate) fn say_held(properties: &str) {
 }
 
 /// Writes to standard output. Errors are ignored, since the reader may close it at any time.
-pub(crate) fn say(text: &str) {
+pub fn say(text: &str) {
     let _ = io::stdout().lock().write_all(harmless(text).as_bytes());
 }
 

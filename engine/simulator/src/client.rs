@@ -50,7 +50,7 @@ pub struct SimClientOptions {
 
 impl SimClientOptions {
     /// Maximum number of keys.
-    pub const MAX_KEYS: u64 = 62;
+    pub(crate) const MAX_KEYS: u64 = 62;
 }
 
 /// An operation of a client and its result, from which histories are made.

@@ -66,19 +66,21 @@ mod world;
 
 pub use checked_protocol::{Abilities, Carried, CheckedProtocol, Membership, NodeView, Paper, Promised, Vote};
 pub use checks::Violation;
-pub use client::{Command, SimClientOptions, SimOperation};
+pub use client::Command;
+
 pub use coverage::Coverage;
 pub use families::swim::properties as swim;
-pub(crate) use opaque::Opaque;
-pub use quorumbench_node::virtual_time::disk::DiskOptions;
-pub use quorumbench_node::virtual_time::fault::{Injected, PerFault, SimFault, Strength};
-pub use quorumbench_node::virtual_time::network::LinkOptions;
+pub use opaque::Opaque;
+
+pub use quorumbench_node::virtual_time::fault::{Injected, SimFault};
+
 pub(crate) use referee::Referee;
 pub use runner::{Failure, Print, SeedOutcome};
 pub use simulator::Simulator;
 pub use swarm::{Scenario, ScenarioOverrides, SimCluster};
 pub use trial::{lacks, try_out};
-pub use world::{PerMode, Stats, World};
+pub use world::PerMode;
+pub use world::{Stats, World};
 
 #[cfg(test)]
 #[ctor::ctor]

@@ -13,7 +13,7 @@ use super::checked_protocol::{Abilities, CheckedProtocol, NodeView, Paper};
 
 /// A protocol whose deliveries stand for its log, and whose changes of leader stand for terms.
 #[derive(Debug)]
-pub(crate) struct Opaque<P> {
+pub struct Opaque<P> {
     protocol: P,
     id: NodeId,
     leader: Option<NodeId>,

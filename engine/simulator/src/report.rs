@@ -16,7 +16,7 @@ use super::world::{PerMode, Stats};
 
 /// Sums over seeds.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Totals {
+pub(crate) struct Totals {
     /// Number of seeds.
     pub seeds: u64,
     /// Sums of their statistics.
@@ -25,7 +25,7 @@ pub struct Totals {
 
 impl Totals {
     /// Adds the outcome of a seed.
-    pub fn add(&mut self, outcome: &SeedOutcome) {
+    pub(crate) fn add(&mut self, outcome: &SeedOutcome) {
         let (sum, stats) = (&mut self.stats, &outcome.stats);
         self.seeds += 1;
         sum.events += stats.events;
@@ -39,7 +39,7 @@ impl Totals {
     }
 
     /// Formats the sums for people. The text contains no real time, so the same seeds give the same bytes.
-    pub fn text(&self) -> String {
+    pub(crate) fn text(&self) -> String {
         let stats = &self.stats;
         let number = |number: u64| thousands(number as f64);
         let mut text = String::new();

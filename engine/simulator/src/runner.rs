@@ -40,7 +40,7 @@ pub struct Failure {
     /// State of each node, one line each.
     pub states: Vec<String>,
     /// Last events, one line each.
-    pub last_events: Vec<String>,
+    pub(crate) last_events: Vec<String>,
 }
 
 /// Runs the world that `seed` draws.

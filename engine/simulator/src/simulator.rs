@@ -11,8 +11,8 @@ use super::swarm::ScenarioOverrides;
 /// The simulator for one protocol.
 #[derive(Clone, Copy, Debug)]
 pub struct Simulator {
-    pub(crate) abilities: Abilities,
-    pub(crate) run: RunSeed,
+    pub abilities: Abilities,
+    pub run: RunSeed,
 }
 
 type RunSeed = fn(u64, &ScenarioOverrides, Option<&Settings>, Option<Print>) -> (SeedOutcome, Coverage);
@@ -30,7 +30,7 @@ impl Simulator {
         })
     }
 
-    pub(crate) const fn new(abilities: Abilities, run: RunSeed) -> Self {
+    pub const fn new(abilities: Abilities, run: RunSeed) -> Self {
         Self { abilities, run }
     }
 }

@@ -39,11 +39,11 @@ pub struct Scenario {
     /// Number of slots between two snapshots.
     pub snapshot_slots: u64,
     /// Bytes of a snapshot in one frame.
-    pub snapshot_chunk: usize,
+    pub(crate) snapshot_chunk: usize,
     /// Strength of each fault: 0 for off, up to 3.
     pub strengths: PerFault<Strength>,
     /// Duration of the first phase, in which faults occur.
-    pub safety_ns: u64,
+    pub(crate) safety_ns: u64,
     /// Planted bug, if any.
     pub mutant: Switch,
 }

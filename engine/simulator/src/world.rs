@@ -183,7 +183,7 @@ impl<P: CheckedProtocol> World<P> {
     }
 
     /// Processes events until `end`.
-    pub fn run_until(&mut self, end: Nanos) -> Result<(), Violation> {
+    pub(crate) fn run_until(&mut self, end: Nanos) -> Result<(), Violation> {
         let most = self.stats.events + MAX_EVENTS;
         while self.now < end {
             self.step()?;
@@ -255,7 +255,7 @@ impl<P: CheckedProtocol> World<P> {
     }
 
     /// Returns the last events, one line each.
-    pub fn last_events(&self) -> Vec<String> {
+    pub(crate) fn last_events(&self) -> Vec<String> {
         self.trace.last::<P>()
     }
 

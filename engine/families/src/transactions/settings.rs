@@ -72,7 +72,12 @@ impl Transactions {
 
 impl CallSettings {
     pub(super) fn of(point: &Point) -> Self {
-        let sequencing = Sequencing { serial: point.get(&keys::SERIAL), marks: point.get(&keys::MARKS), handover: point.get(&keys::HANDOVER), failing_step: point.get::<Option<u16>>(&keys::FAILING_STEP).map(|step| step as u8 - 1) };
+        let sequencing = Sequencing {
+            serial: point.get(&keys::SERIAL),
+            marks: point.get(&keys::MARKS),
+            handover: point.get(&keys::HANDOVER),
+            failing_step: point.get::<Option<u16>>(&keys::FAILING_STEP).map(|step| step as u8 - 1),
+        };
         Self {
             sequencing,
             step: point.get(&keys::STEP),

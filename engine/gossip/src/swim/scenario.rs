@@ -104,7 +104,17 @@ fn rules(point: &Point) -> SwimConfig {
 }
 
 fn extensions(point: &Point) -> SwimExtensions {
-    let mut extensions = SwimExtensions { gossip_interval: nanoseconds(point, &GOSSIP_INTERVAL), gossip_fanout: point.get(&GOSSIP_FANOUT), lifeguard: point.get(&LIFEGUARD), confirmations: point.get(&CONFIRMATIONS), rejoin: point.get(&REJOIN), sync_interval: nanoseconds(point, &SYNC_INTERVAL), reconnect_interval: nanoseconds(point, &RECONNECT_INTERVAL), newcomers: point.get(&NEWCOMERS), ..SwimExtensions::default() };
+    let mut extensions = SwimExtensions {
+        gossip_interval: nanoseconds(point, &GOSSIP_INTERVAL),
+        gossip_fanout: point.get(&GOSSIP_FANOUT),
+        lifeguard: point.get(&LIFEGUARD),
+        confirmations: point.get(&CONFIRMATIONS),
+        rejoin: point.get(&REJOIN),
+        sync_interval: nanoseconds(point, &SYNC_INTERVAL),
+        reconnect_interval: nanoseconds(point, &RECONNECT_INTERVAL),
+        newcomers: point.get(&NEWCOMERS),
+        ..SwimExtensions::default()
+    };
     if point.get::<Scaling>(&SCALING) == Scaling::Memberlist {
         extensions.follows_memberlist = extensions.lifeguard;
         // memberlist sets the timer just after a period's end, so a death is too late for the ping that begins a later period.

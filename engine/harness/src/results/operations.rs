@@ -8,8 +8,8 @@ use quorumbench_node::measure::{KindTimes, OperationRecording, OutcomeCounts, Re
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use super::Percentiles;
 use quorumbench_config::text::histograms::encode_histogram;
-use super::{Percentiles};
 
 /// The operations on a key-value store.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]

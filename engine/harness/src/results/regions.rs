@@ -8,9 +8,9 @@ use quorumbench_config::text::folded;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use quorumbench_config::text::histograms::encode_histogram;
-use super::{Percentiles};
+use super::Percentiles;
 use crate::cluster::RegionTimes;
+use quorumbench_config::text::histograms::encode_histogram;
 
 /// Response times by the region of the client.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]

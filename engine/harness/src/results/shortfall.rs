@@ -2,10 +2,10 @@
 
 use serde::{Deserialize, Serialize};
 
-use quorumbench_config::text::histograms::decode_histogram;
 use super::percentiles::Percentiles;
 use super::point_warning::{CPU_QUOTA, OVERLOADED, SATURATED};
 use super::record::PointRecord;
+use quorumbench_config::text::histograms::decode_histogram;
 
 /// The cause for which a rate did not hold. Only the first says anything about the protocol.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]

@@ -34,5 +34,5 @@ pub trait Workload: Debug + Send + Sync {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Health {
     pub is_down: bool,
-    pub(crate) is_paused: bool,
+    pub is_paused: bool,
 }

@@ -64,12 +64,12 @@ impl Arrivals {
         self.mean_gap_ns / Surge::factor_at(&self.surges, Nanos(Nanos::NEVER.0 - 1))
     }
 
-    pub(crate) fn is_constant(&self) -> bool {
+    pub fn is_constant(&self) -> bool {
         self.schedule == Schedule::Constant
     }
 
     /// Begins a surge (`on`), or ends the first one like it, at the surge's own start.
-    pub(crate) fn set_surge(&mut self, surge: Surge, on: bool) {
+    pub fn set_surge(&mut self, surge: Surge, on: bool) {
         let now = surge.from;
         let before = Surge::factor_at(&self.surges, now);
         if on {
@@ -102,7 +102,7 @@ impl Arrivals {
     ///
     /// Large numbers of random arrivals are drawn at once, from a normal distribution, which approximates the Poisson
     /// distribution well from 64 on.
-    pub fn skip_due(&mut self, now: Nanos) -> u64 {
+    pub(crate) fn skip_due(&mut self, now: Nanos) -> u64 {
         if self.next() > now {
             return 0;
         }

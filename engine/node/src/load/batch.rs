@@ -30,7 +30,7 @@ impl BatchHead {
     /// Bytes before each command, which hold its length.
     pub const PREFIX: usize = 4;
     /// Largest distance between a client's newest batch and its oldest unanswered one.
-    pub const MAX_AHEAD: u64 = 1 << 20;
+    pub(crate) const MAX_AHEAD: u64 = 1 << 20;
 
     /// Creates the head of a client's next batch. Every batch below `settled` is answered or given up, and `previous` is the
     /// last one that went through the log.
@@ -115,7 +115,7 @@ impl<'a> Writer<'a> {
 
     /// Adds commands that have their prefixes already.
     #[inline]
-    pub(crate) fn extend(&mut self, commands: usize, encoded: &[u8]) {
+    pub fn extend(&mut self, commands: usize, encoded: &[u8]) {
         self.chunk.extend_from_slice(encoded);
         self.head.commands += commands as u32;
     }
@@ -209,7 +209,7 @@ impl<'a> Commands<'a> {
 
     /// The number of commands that were not read yet.
     #[inline(always)]
-    pub(crate) fn left(&self) -> u32 {
+    pub fn left(&self) -> u32 {
         self.left
     }
 

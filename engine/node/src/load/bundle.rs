@@ -40,7 +40,7 @@ pub fn batches(slot: &Payload) -> impl Iterator<Item = (BatchHead, Payload)> {
 }
 
 /// Returns the number of commands in a slot.
-pub(crate) fn commands(slot: &Payload) -> u64 {
+pub fn commands(slot: &Payload) -> u64 {
     batches(slot).map(|(head, _)| u64::from(head.commands)).sum()
 }
 

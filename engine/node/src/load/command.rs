@@ -27,7 +27,7 @@ pub enum Verb {
 }
 
 impl DrawnCommand {
-    pub(crate) fn bytes(&self) -> usize {
+    pub fn bytes(&self) -> usize {
         let (head, value) = (KvCommand::OVERHEAD + size_of::<u64>(), self.value_bytes as usize);
         match self.verb {
             Verb::Get => head,

@@ -177,7 +177,7 @@ impl CommandStream {
 
     /// Fills an empty batch with the next commands: at most `commands`, while the largest one would fit in `bytes`.
     #[inline(always)]
-    pub(crate) fn fill(&mut self, writer: &mut Writer<'_>, commands: usize, bytes: usize) {
+    pub fn fill(&mut self, writer: &mut Writer<'_>, commands: usize, bytes: usize) {
         if self.template.is_empty() {
             return self.fill_one_by_one(writer, commands, bytes);
         }

@@ -40,7 +40,7 @@ pub enum Status {
 }
 
 /// Bytes of a result in addition to the value.
-pub(crate) const RESULT_OVERHEAD: usize = 5;
+pub const RESULT_OVERHEAD: usize = 5;
 
 impl Status {
     /// Returns the bytes of a result before its value.
@@ -55,7 +55,7 @@ impl Status {
 impl<'a> Swap<'a> {
     const OP: u8 = 3;
 
-    pub(crate) fn write(self, chunk: &mut BytesMut) {
+    pub fn write(self, chunk: &mut BytesMut) {
         write_op(chunk, Self::OP, self.key);
         chunk.put_u64_le(self.expected);
         chunk.put_slice(self.value);
@@ -93,7 +93,7 @@ impl<'a> KvCommand<'a> {
     ///
     /// # Panics
     /// If the key is longer than 65,535 bytes.
-    pub fn write_put(chunk: &mut BytesMut, key: &[u8], write_value: impl FnOnce(&mut BytesMut)) {
+    pub(crate) fn write_put(chunk: &mut BytesMut, key: &[u8], write_value: impl FnOnce(&mut BytesMut)) {
         write_op(chunk, Self::PUT, key);
         write_value(chunk);
     }

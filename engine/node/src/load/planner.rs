@@ -43,9 +43,9 @@ pub struct PlannedMix {
 
 /// An operation of a user, with its next command.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Operation {
-    pub(crate) kind: OperationKind,
-    pub(crate) command: DrawnCommand,
+pub struct Operation {
+    pub kind: OperationKind,
+    pub command: DrawnCommand,
 }
 
 #[derive(Debug, Default)]
@@ -62,7 +62,7 @@ impl Planner {
         Self { mix, keys, prng: Prng::new(seed), queues, versions }
     }
 
-    pub(crate) fn mix(&self) -> &PlannedMix {
+    pub fn mix(&self) -> &PlannedMix {
         &self.mix
     }
 
@@ -93,7 +93,7 @@ impl Planner {
     }
 
     /// Returns the command of an operation that is about to be sent. A compare-and-swap expects the latest version.
-    pub(crate) fn command(&self, Operation { kind, command }: Operation) -> DrawnCommand {
+    pub fn command(&self, Operation { kind, command }: Operation) -> DrawnCommand {
         let Some(versions) = self.versions.as_ref().filter(|_| kind == OperationKind::Cas) else { return command };
         let first = if command.key < self.mix.preloaded_keys { Preload::version_of(command.key) } else { 0 };
         DrawnCommand { verb: Verb::Swap(versions.get(&command.key).copied().unwrap_or(first)), ..command }
@@ -134,7 +134,7 @@ impl Planner {
 
 impl Operation {
     /// Returns the bytes of its command in a batch.
-    pub(crate) fn bytes(&self) -> usize {
+    pub fn bytes(&self) -> usize {
         BatchHead::PREFIX + self.command.bytes()
     }
 }

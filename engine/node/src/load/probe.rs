@@ -16,11 +16,11 @@ pub const PING: u8 = LeaderProbe::CLAIM + 1;
 pub struct LeaderProbe {
     /// Sequence of the oldest batch that waits.
     pub sequence: u64,
-    pub(crate) sent: Nanos,
+    pub sent: Nanos,
     /// A slot that the replica must have delivered; in a claim, the last that it has.
-    pub(crate) least: Slot,
+    pub least: Slot,
     /// True if it is meant to go through the follower that forwards the client's batches.
-    pub(crate) is_forwarded: bool,
+    pub is_forwarded: bool,
 }
 
 impl LeaderProbe {

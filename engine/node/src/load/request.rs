@@ -93,7 +93,7 @@ impl Request {
 
 /// Load of a replica's window, sent along with [`Request::Applied`].
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct WindowLoad {
+pub(crate) struct WindowLoad {
     /// Time that a batch spends in the window, from its submission until it is applied; 0 before the first measurement.
     pub commit_ns: u64,
     /// Batches waiting for room in the window.
@@ -102,14 +102,14 @@ pub struct WindowLoad {
 
 impl WindowLoad {
     /// Adds the load to a head.
-    pub fn put_in(self, head: Head) -> Head {
+    pub(crate) fn put_in(self, head: Head) -> Head {
         let [first, batches, slot, ..] = head.words;
         Head { words: [first, batches, slot, self.commit_ns, self.waiting, 0], ..head }
     }
 
     /// Decodes the load from the head of a [`Request::Applied`].
     #[inline]
-    pub fn read(head: &Head) -> Self {
+    pub(crate) fn read(head: &Head) -> Self {
         let [.., commit_ns, waiting, _] = head.words;
         Self { commit_ns, waiting }
     }

@@ -25,7 +25,7 @@ pub struct Samples<T> {
     /// The time of the first batch of the load.
     began: Nanos,
     /// The number of consensus groups whose samples share the node's limits.
-    pub(crate) sharers: u64,
+    pub sharers: u64,
 }
 
 impl BatchId {
@@ -37,17 +37,17 @@ impl BatchId {
 
 impl<T> Samples<T> {
     #[inline(always)]
-    pub(crate) fn takes(&self, id: BatchId) -> bool {
+    pub fn takes(&self, id: BatchId) -> bool {
         id.hash() <= self.max_hash
     }
 
     /// Notes a batch of the load. Those of the warm-up count too, so that the window's first burst finds room.
-    pub(crate) fn begin(&mut self, at: Nanos) {
+    pub fn begin(&mut self, at: Nanos) {
         self.began = self.began.min(at);
     }
 
     /// Adds a sample. Returns true if about half of all were dropped for it.
-    pub(crate) fn add(&mut self, now: Nanos, id: BatchId, sample: T) -> bool {
+    pub fn add(&mut self, now: Nanos, id: BatchId, sample: T) -> bool {
         self.all.push((id, sample));
         let earned = (now.saturating_since(self.began) / MIN_DISTANCE_NS).min(MAX_SAMPLES);
         let is_full = (self.all.len() as u64).saturating_sub(MIN_SAMPLES) * self.sharers > earned;

@@ -36,10 +36,11 @@ pub use intervals::Interval;
 pub use intervals::Past;
 use intervals::merge_intervals;
 pub use operations::{KindTimes, OperationRecording, OutcomeCounts};
-pub use packed::Packed;
+pub(crate) use packed::Packed;
 pub use samples::ClientTimes;
 pub use staleness::Staleness;
-pub use timeline::{BIN_NS, Bin, SLICE_NS, Timeline};
+pub use timeline::{BIN_NS, SLICE_NS, Timeline};
+
 pub use transactions::{TransactionCounts, TransactionRecording};
 pub use waits::{MIN_WAIT_NS, Stream, Wait, WaitTimer};
 pub use window::{INTERVAL_NS, Window};
@@ -134,19 +135,19 @@ impl Recorder {
 
     /// Also counts in a slot for live display.
     #[must_use]
-    pub fn showing(self, slot: Option<Arc<Slot>>) -> Self {
+    pub(crate) fn showing(self, slot: Option<Arc<Slot>>) -> Self {
         Self { slot, ..self }
     }
 
     /// Applies the rules of a closed loop to the commands that count.
     #[must_use]
-    pub fn of_closed_loop(self) -> Self {
+    pub(crate) fn of_closed_loop(self) -> Self {
         Self { closed_loop: true, ..self }
     }
 
     /// Also keeps a timeline.
     #[must_use]
-    pub fn with_timeline(mut self) -> Self {
+    pub(crate) fn with_timeline(mut self) -> Self {
         self.past.timeline = Some(Box::new(Timeline::part(self.window)));
         self
     }
@@ -184,14 +185,14 @@ impl Recorder {
 
     /// Like [`took`](Self::took), for commands held back for `held_ns` until the leader's window had room. That time is not
     /// send lag.
-    pub fn took_held(&mut self, now: Nanos, intended: Nanos, sent: Nanos, held_ns: u64, commands: u64) {
+    pub(crate) fn took_held(&mut self, now: Nanos, intended: Nanos, sent: Nanos, held_ns: u64, commands: u64) {
         let counted = self.responded(now, intended, sent, held_ns, commands);
         self.served(now, sent, counted);
     }
 
     /// Records the service time of commands that count, which all commands of a batch share.
     #[inline]
-    pub(crate) fn served(&mut self, now: Nanos, sent: Nanos, commands: u64) {
+    pub fn served(&mut self, now: Nanos, sent: Nanos, commands: u64) {
         if commands > 0 {
             self.service.saturating_record_n(now.saturating_since(sent), commands);
         }
@@ -199,7 +200,7 @@ impl Recorder {
 
     /// Records all times of commands but their service time. Returns the number of those that count.
     #[inline]
-    pub(crate) fn responded(&mut self, now: Nanos, intended: Nanos, sent: Nanos, held_ns: u64, commands: u64) -> u64 {
+    pub fn responded(&mut self, now: Nanos, intended: Nanos, sent: Nanos, held_ns: u64, commands: u64) -> u64 {
         if let Some(slot) = &self.slot {
             slot.took(now.saturating_since(intended), commands);
         }
@@ -222,7 +223,7 @@ impl Recorder {
 
     /// Returns whether the times of this kind of operation are recorded apart.
     #[inline]
-    pub(crate) fn records(&self, kind: OperationKind) -> bool {
+    pub fn records(&self, kind: OperationKind) -> bool {
         self.operations.as_ref().is_some_and(|operations| operations.records(kind))
     }
 
@@ -274,7 +275,7 @@ impl Recorder {
 
     /// Records commands that were sent at `sent` and are turned away. They have no response time: so quick a failure would flatter
     /// the percentiles.
-    pub(crate) fn shed(&mut self, now: Nanos, intended: Nanos, sent: Nanos, commands: u64) {
+    pub fn shed(&mut self, now: Nanos, intended: Nanos, sent: Nanos, commands: u64) {
         self.abandoned(now, commands);
         if self.window.contains(now) {
             self.tally.service_sum_ns += u128::from(now.saturating_since(sent)) * u128::from(commands);
@@ -315,7 +316,7 @@ impl Recorder {
     }
 
     /// Records a long wait in the timeline.
-    pub(crate) fn waited(&mut self, wait: Wait) {
+    pub fn waited(&mut self, wait: Wait) {
         if let Some(timeline) = &mut self.past.timeline {
             timeline.waits.push(wait);
         } else if wait.during.end > self.window.from && wait.during.start < self.window.until {
@@ -335,18 +336,18 @@ impl Recorder {
     }
 
     /// Closes the window earlier than planned.
-    pub(crate) fn shorten(&mut self, window: Window) {
+    pub fn shorten(&mut self, window: Window) {
         self.window = window;
         self.current_until = window.end_of_interval(self.closed());
     }
 
     /// Takes the answers in the window since the last call, if there were any.
-    pub(crate) fn take_answers(&mut self) -> Option<Answers> {
+    pub fn take_answers(&mut self) -> Option<Answers> {
         Some(std::mem::take(&mut self.answers)).filter(|answers| answers.commands > 0)
     }
 
     /// Takes the completed intervals, if any ended since the last call.
-    pub(crate) fn take_past(&mut self) -> Option<Past> {
+    pub fn take_past(&mut self) -> Option<Past> {
         if self.past.intervals.is_empty() {
             return None;
         }

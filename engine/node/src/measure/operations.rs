@@ -39,7 +39,7 @@ pub struct OutcomeCounts {
 
 impl OperationRecording {
     /// Creates a recording whose histograms are like `empty`.
-    pub(crate) fn new(shares: Shares, groups: u16, empty: &Histogram<u64>) -> Self {
+    pub fn new(shares: Shares, groups: u16, empty: &Histogram<u64>) -> Self {
         let usual =
             shares.kinds().max_by(|&a, &b| shares.of(a).total_cmp(&shares.of(b))).unwrap_or(OperationKind::Write);
         let others = shares.kinds().filter(|&kind| kind != usual);
@@ -49,7 +49,7 @@ impl OperationRecording {
 
     /// Returns whether the times of a kind must be recorded.
     #[inline]
-    pub(crate) fn records(&self, kind: OperationKind) -> bool {
+    pub fn records(&self, kind: OperationKind) -> bool {
         kind != self.usual
     }
 
@@ -98,7 +98,7 @@ impl OperationRecording {
 
 impl OutcomeCounts {
     #[inline]
-    pub(crate) fn add(&mut self, other: Self) {
+    pub fn add(&mut self, other: Self) {
         self.reads += other.reads;
         self.empty_reads += other.empty_reads;
         self.swaps += other.swaps;

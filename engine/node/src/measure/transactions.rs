@@ -59,7 +59,7 @@ pub struct TransactionCounts {
     /// Attempts that met a lock conflict.
     pub conflicts: u64,
     /// Attempts that would have overdrawn an account.
-    pub overdrafts: u64,
+    pub(crate) overdrafts: u64,
     /// Attempts that another client's recovery aborted.
     pub barred: u64,
     /// Attempts that lacked a vote after `vote_timeout`.
@@ -135,7 +135,7 @@ impl TransactionRecording {
     }
 
     /// Adds another client's measurements.
-    pub(crate) fn merge(&mut self, other: &Self) {
+    pub fn merge(&mut self, other: &Self) {
         self.counts = combine(self.counts, &other.counts, |a, b| a + b);
         self.calls = combine(self.calls, &other.calls, |a, b| a + b);
         other.shared_fates.iter().for_each(|(&txn, &fates)| self.add_fates(txn, fates, true));

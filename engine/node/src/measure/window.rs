@@ -27,7 +27,7 @@ impl Window {
     }
 
     /// The number of intervals. The last one may be shorter.
-    pub(crate) fn intervals(self) -> usize {
+    pub fn intervals(self) -> usize {
         self.length_ns().div_ceil(INTERVAL_NS) as usize
     }
 

@@ -73,7 +73,7 @@ impl Routes {
     }
 
     /// Returns whether the routes change with each batch.
-    pub fn rotates(&self) -> bool {
+    pub(crate) fn rotates(&self) -> bool {
         matches!(self.topology, Topology::Rotating(_))
     }
 

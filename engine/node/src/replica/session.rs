@@ -52,7 +52,7 @@ impl Sessions {
 
     /// Looks up a batch by client and sequence.
     #[inline]
-    pub fn seen_of(&self, client: u32, sequence: u64) -> Seen {
+    pub(crate) fn seen_of(&self, client: u32, sequence: u64) -> Seen {
         match self.find(client).map(|at| &self.clients[at]) {
             Ok(session) if !session.is_new(sequence) => session.seen_before(sequence),
             _ => Seen::New,

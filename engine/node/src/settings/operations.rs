@@ -47,7 +47,7 @@ impl Shares {
     }
 
     /// Returns the kind at a quantile from 0 to 1.
-    pub(crate) fn at(self, quantile: f64) -> OperationKind {
+    pub fn at(self, quantile: f64) -> OperationKind {
         let mut left = quantile;
         let mut last = OperationKind::Write;
         for kind in self.kinds() {

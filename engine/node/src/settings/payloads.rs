@@ -60,7 +60,7 @@ impl Payloads {
     }
 
     /// Returns the size at a quantile from 0 to 1.
-    pub(crate) fn at(&self, quantile: f64) -> usize {
+    pub fn at(&self, quantile: f64) -> usize {
         let mut left = quantile * self.total();
         for part in &self.0 {
             left -= part.percent;

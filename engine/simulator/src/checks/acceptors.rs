@@ -15,7 +15,7 @@ use crate::checked_protocol::{Promised, Vote};
 /// durable, which must be before any other node is told of it. A value is chosen as soon as a quorum has voted for it under
 /// one ballot, whether any node has noticed or not.
 #[derive(Debug)]
-pub struct Acceptors {
+pub(crate) struct Acceptors {
     /// Number of votes that choose a value.
     quorum: usize,
     /// Nodes whose votes count, one bit for each.

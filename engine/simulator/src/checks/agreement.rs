@@ -9,7 +9,7 @@ use crate::checked_protocol::{NodeView, Paper};
 
 /// Checks "committed slots never change", "state machine safety", and "delivery in slot order, once".
 #[derive(Debug)]
-pub struct Agreement {
+pub(crate) struct Agreement {
     chosen: Vec<Chosen>,
     nodes: Vec<NodeProgress>,
     paper: Paper,
@@ -17,7 +17,7 @@ pub struct Agreement {
 
 /// A slot that some node considered committed.
 #[derive(Clone, Debug)]
-pub struct Chosen {
+pub(crate) struct Chosen {
     /// Term in which it was written.
     pub stamp: u64,
     /// Term of the first node that considered it committed.

@@ -15,7 +15,7 @@ use crate::checked_protocol::{Membership, has_majority};
 /// Checks "applied at most once", "nothing acknowledged is lost", "replies do not contradict", "real-time order", "client
 /// order", "linearizable reads" and "stale reads were once true".
 #[derive(Debug)]
-pub struct Ledger {
+pub(crate) struct Ledger {
     /// True if the records of the nodes show that a majority has stored a batch.
     pub(super) sees_journals: bool,
     /// True if a client's batches must be chosen in the order in which it sent them.
@@ -66,7 +66,7 @@ struct Batch {
 
 /// Input of a state machine.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Given {
+pub(crate) enum Given {
     /// A batch to apply.
     Batch(AppliedBatch),
     /// A snapshot that replaces the state, as the hash of its bytes.
@@ -75,7 +75,7 @@ pub enum Given {
 
 /// A batch that a state machine applied.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct AppliedBatch {
+pub(crate) struct AppliedBatch {
     client: u32,
     sequence: u64,
     /// Hash of its commands.

@@ -12,7 +12,7 @@ use crate::checked_protocol::NodeView;
 
 /// Checks Raft's election safety and leader completeness (paper, figure 3).
 #[derive(Debug)]
-pub struct Elections {
+pub(crate) struct Elections {
     /// Leader of each term: the node, and its number of restarts by then.
     leaders: BTreeMap<u64, (usize, u32)>,
     nodes: Vec<ElectionState>,

@@ -14,7 +14,7 @@ use crate::checked_protocol::{NodeView, Paper};
 /// Log matching is checked by induction: if two logs have a slot of the same term, they must have the same batch there, and
 /// the same term in the slot before. Then everything before it is the same too.
 #[derive(Debug)]
-pub struct Logs {
+pub(crate) struct Logs {
     nodes: Vec<Mirror>,
     /// First entry seen in each slot.
     first: Vec<Entry>,

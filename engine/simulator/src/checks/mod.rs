@@ -59,22 +59,23 @@ use quorumbench_protocols::{
 use super::checked_protocol::{CheckedProtocol, Membership, NodeView, Paper};
 use super::variant::Variant;
 
-pub mod acceptors;
-pub mod agreement;
-pub mod commands;
-pub mod elections;
-pub mod logs;
+pub(crate) mod acceptors;
+pub(crate) mod agreement;
+pub(crate) mod commands;
+pub(crate) mod elections;
+pub(crate) mod logs;
 mod model;
-pub mod primary;
+pub(crate) mod primary;
 pub mod property;
 pub(super) mod relays;
-pub mod streams;
+pub(crate) mod streams;
 mod violation;
 
 use acceptors::Acceptors;
 use agreement::Agreement;
 use commands::Ledger;
-pub use commands::{AppliedBatch, Given, Read};
+pub use commands::Read;
+pub(crate) use commands::{AppliedBatch, Given};
 use elections::Elections;
 use logs::Logs;
 pub(super) use logs::same;
@@ -84,7 +85,7 @@ pub use violation::Violation;
 
 /// All checkers, with their state.
 #[derive(Debug)]
-pub struct Checks {
+pub(crate) struct Checks {
     paper: Paper,
     elections: Elections,
     logs: Logs,
@@ -103,7 +104,7 @@ pub struct Checks {
 impl Checks {
     /// Creates the checkers of a world whose protocol follows `paper`. Client ids start after those of the replicas. In
     /// Paxos, `quorum` votes choose a value.
-    pub fn new(paper: Paper, replicas: usize, clients: usize, quorum: usize) -> Self {
+    pub(crate) fn new(paper: Paper, replicas: usize, clients: usize, quorum: usize) -> Self {
         Self {
             paper,
             elections: Elections::new(replicas),
@@ -122,7 +123,7 @@ impl Checks {
     /// Sets the initial `voters`, of which a majority must have every answered batch. In Paxos, only their votes
     /// choose a value.
     #[must_use]
-    pub fn with_voters(mut self, voters: PeerSet) -> Self {
+    pub(crate) fn with_voters(mut self, voters: PeerSet) -> Self {
         self.acceptors.electorate = voters.bits();
         if self.paper != Paper::Paxos {
             self.ledger.on_members(Membership { voters, ..Membership::default() });
@@ -147,7 +148,7 @@ impl Checks {
 
     /// Checks a node after its turn, with the slots that it delivered and the input that its state machine was given. Clears
     /// both vectors.
-    pub fn after_turn<P: CheckedProtocol>(
+    pub(crate) fn after_turn<P: CheckedProtocol>(
         &mut self,
         node: usize,
         protocol: &P,
@@ -208,7 +209,7 @@ impl Checks {
     }
 
     /// Checks records that a node writes.
-    pub fn on_records<P: CheckedProtocol>(&mut self, node: usize, records: &[Record]) -> Result<(), Violation> {
+    pub(crate) fn on_records<P: CheckedProtocol>(&mut self, node: usize, records: &[Record]) -> Result<(), Violation> {
         for (lsn, vote) in records.iter().filter_map(|record| Some((record.lsn, P::vote(record)?))) {
             if !self.ledger.was_asked(vote.body) {
                 let detail = format!("n{node} accepts a value in slot {} that no client proposed", vote.slot);
@@ -221,7 +222,11 @@ impl Checks {
     }
 
     /// Checks frames that a node sends.
-    pub fn on_transmits<P: CheckedProtocol>(&mut self, node: usize, transmits: &[Transmit]) -> Result<(), Violation> {
+    pub(crate) fn on_transmits<P: CheckedProtocol>(
+        &mut self,
+        node: usize,
+        transmits: &[Transmit],
+    ) -> Result<(), Violation> {
         for transmit in transmits {
             let Some(carried) = P::carried(&Frame { head: transmit.head, body: transmit.body.clone() }) else {
                 continue;
@@ -232,7 +237,7 @@ impl Checks {
     }
 
     /// Records that a node's journal is durable up to `lsn`.
-    pub fn on_durable(&mut self, node: usize, lsn: Lsn) -> Result<(), Violation> {
+    pub(crate) fn on_durable(&mut self, node: usize, lsn: Lsn) -> Result<(), Violation> {
         while let Some((_, head)) = self.unsynced[node].front().filter(|(written, _)| *written <= lsn) {
             self.ledger.on_stored(node, head.client, head.sequence);
             self.unsynced[node].pop_front();
@@ -241,7 +246,7 @@ impl Checks {
     }
 
     /// Records that everything a node has written is durable, so that others may rely on its promises from now on.
-    pub fn on_promise(&mut self, node: usize, protocol: &impl CheckedProtocol) {
+    pub(crate) fn on_promise(&mut self, node: usize, protocol: &impl CheckedProtocol) {
         if self.paper == Paper::Unknown {
             return;
         }
@@ -250,7 +255,7 @@ impl Checks {
     }
 
     /// Checks a node that has restarted with these records of its journal, and without its memory.
-    pub fn on_restart<P: CheckedProtocol>(
+    pub(crate) fn on_restart<P: CheckedProtocol>(
         &mut self,
         node: usize,
         protocol: &P,
@@ -268,22 +273,22 @@ impl Checks {
     }
 
     /// Records a batch that a client sends for the first time. `read` is set if it bypasses the log.
-    pub fn on_invoke(&mut self, client: u32, sequence: u64, read: Option<Read>) {
+    pub(crate) fn on_invoke(&mut self, client: u32, sequence: u64, read: Option<Read>) {
         self.ledger.on_invoke(client, sequence, read);
     }
 
     /// Checks the results that a client received for an applied batch.
-    pub fn on_reply(&mut self, client: u32, sequence: u64, results: &[u8], now: Nanos) -> Result<(), Violation> {
+    pub(crate) fn on_reply(&mut self, client: u32, sequence: u64, results: &[u8], now: Nanos) -> Result<(), Violation> {
         self.ledger.on_reply(client, sequence, results, now)
     }
 
     /// Returns the term of a chosen slot.
-    pub fn stamp(&self, slot: Slot) -> Option<u64> {
+    pub(crate) fn stamp(&self, slot: Slot) -> Option<u64> {
         self.agreement.chosen().get(slot.0.checked_sub(1)? as usize).map(|chosen| chosen.stamp)
     }
 
     /// Checks the results of a read that bypassed the log, from a state machine that had applied `slot`.
-    pub fn on_served(
+    pub(crate) fn on_served(
         &mut self,
         client: u32,
         sequence: u64,
@@ -295,17 +300,17 @@ impl Checks {
     }
 
     /// Returns the number of chosen slots.
-    pub fn chosen(&self) -> usize {
+    pub(crate) fn chosen(&self) -> usize {
         self.agreement.chosen().len()
     }
 
     /// Returns the number of slots that a node has delivered since its last start.
-    pub fn delivered(&self, node: usize) -> usize {
+    pub(crate) fn delivered(&self, node: usize) -> usize {
         self.agreement.delivered(node)
     }
 
     /// Returns the number of terms that had a leader.
-    pub fn leaders(&self) -> usize {
+    pub(crate) fn leaders(&self) -> usize {
         self.elections.leaders() + self.leaders
     }
 }

@@ -16,7 +16,7 @@ use crate::checked_protocol::NodeView;
 /// "replies do not contradict"; total order, agreement and prefix consistency are "state machine safety" and
 /// "delivery in slot order, once"; one established leader in an epoch is "election safety".
 #[derive(Debug, Default)]
-pub struct Primaries {
+pub(crate) struct Primaries {
     /// Last slot of the history with which each established primary began, by epoch. Its own transactions follow.
     established: BTreeMap<u64, Slot>,
     /// Number of chosen slots checked so far.

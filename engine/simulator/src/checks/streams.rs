@@ -15,7 +15,7 @@ use crate::checked_protocol::Carried;
 /// therefore never beyond the slot after the last one sent, or after the last one that the follower has acknowledged. Frames
 /// lost by the network are ignored here: they are not the leader's fault, and the follower detects the gap itself.
 #[derive(Debug, Default)]
-pub struct Streams {
+pub(crate) struct Streams {
     reach: BTreeMap<(NodeId, NodeId), Reach>,
 }
 

@@ -12,7 +12,7 @@ pub struct Violation {
 }
 
 impl Violation {
-    pub(crate) fn new(property: &'static str, detail: impl Into<String>) -> Self {
+    pub fn new(property: &'static str, detail: impl Into<String>) -> Self {
         Self { property, detail: detail.into() }
     }
 }

@@ -26,7 +26,7 @@ pub struct Options {
 
 impl Options {
     /// The default size of a segment in bytes.
-    pub const SEGMENT_BYTES: usize = 64 << 20;
+    pub(crate) const SEGMENT_BYTES: usize = 64 << 20;
 
     /// Settings for a log that is synced at once, through the page cache.
     pub fn new(dir: impl Into<PathBuf>) -> Self {
