@@ -88,8 +88,8 @@ pub(crate) fn lost_writes(report: &SystemReport, writes: &[RecordedOperation]) -
     lost.collect()
 }
 
-/// Counts each lost write for the first fault whose downtime ended after it, or else for the last fault. One that a deposed leader
-/// may have acknowledged counts for the fault that deposed it.
+/// Counts each lost write for the first fault whose downtime ended after it, or else for the last fault. A mere stall gets it
+/// only if no other fault follows. One that a deposed leader may have acknowledged counts for the fault that deposed it.
 pub(crate) fn lost_by_fault(report: &SystemReport, lost: &[LostWrite], faults: &[FaultReport]) -> Vec<Option<u64>> {
     let contests = report.elections.iter().filter(|election| election.contested_until > election.at);
     let contests: Vec<_> = contests
@@ -98,11 +98,11 @@ pub(crate) fn lost_by_fault(report: &SystemReport, lost: &[LostWrite], faults: &
     let start_ns = |fault: &FaultReport| fault.at_ns.unwrap_or(0);
     let mut counts = vec![0; faults.len()];
     for write in lost {
+        let ends_later = |fault: &FaultReport| start_ns(fault) + fault.gap_ns.unwrap_or(0).cast_signed() > write.at_ns;
+        let cause = || faults.iter().position(|fault| ends_later(fault) && !fault.is_stall);
         let index = match contests.iter().find(|contest| contest.contains(&write.at_ns)) {
             Some(contest) => faults.iter().rposition(|fault| start_ns(fault) <= contest.start),
-            None => {
-                faults.iter().position(|fault| start_ns(fault) + fault.gap_ns.unwrap_or(0).cast_signed() > write.at_ns)
-            }
+            None => cause().or_else(|| faults.iter().position(ends_later)),
         };
         if let Some(index) = index.or(faults.len().checked_sub(1)) {
             counts[index] += 1;
@@ -149,5 +149,16 @@ mod tests {
         });
         let lost = [4, 6, 14, 29].map(|at| LostWrite { key: at, at_ns: (at * SECOND).cast_signed(), version: None });
         assert_eq!(lost_by_fault(&report, &lost, &faults), [Some(3), Some(1)]);
+    }
+
+    #[test]
+    fn a_stall_gets_a_lost_write_only_if_no_other_fault_follows() {
+        let faults = [(10, true), (20, false), (30, true), (40, true)].map(|(at_ns, is_stall)| FaultReport {
+            at_ns: Some(at_ns),
+            is_stall,
+            ..FaultReport::none(FaultKind::Kill, None)
+        });
+        let lost = [9, 19, 29].map(|at_ns| LostWrite { key: 0, at_ns, version: None });
+        assert_eq!(lost_by_fault(&SystemReport::default(), &lost, &faults), [0, 2, 1, 0].map(Some));
     }
 }

@@ -246,6 +246,7 @@ impl Incident {
         let unnoticed_ns = || gap_ns(timeline, around, &[], &[]).min(MIN_WAIT_NS);
         let outage = self.outage.as_ref();
         FaultReport {
+            is_stall: self.sightings.is_empty(),
             at_ns: Some(self.at_ns.cast_signed()),
             gap_ns: Some(outage.map_or_else(unnoticed_ns, |outage| outage.length_ns)),
             leader_ns: self

@@ -24,6 +24,8 @@ pub struct FaultReport {
     pub kind: FaultKind,
     /// Replica hit by the fault; of several, the last.
     pub node: Option<NodeId>,
+    /// True if a running cluster only stalled: the run saw neither an election nor a lost member.
+    pub is_stall: bool,
     /// Real start of the fault, in nanoseconds from the start of the window.
     pub at_ns: Option<i64>,
     /// Real end of the fault, on the same scale.
@@ -174,6 +176,7 @@ impl FaultReport {
         Self {
             kind,
             node,
+            is_stall: false,
             at_ns: None,
             until_ns: None,
             gap_ns: None,
