@@ -1,7 +1,8 @@
 //! The schemas in the repository match those that the program prints, and describe configs and results correctly.
 
-use std::fs;
+use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
+use std::{fs, slice};
 
 use quorumbench_cli::schema::Document;
 use quorumbench_config::spec::Spec;
@@ -27,6 +28,43 @@ fn the_tree_has_what_the_program_prints() {
         }
         let kept = fs::read_to_string(&path).unwrap_or_default();
         assert_eq!(printed, kept, "{name} is not what the program prints: run this with UPDATE=1");
+    }
+}
+
+/// Adds the place of each field that a schema describes, with `*` for any index or key.
+fn add_fields(schema: &Json, root: &Json, place: &str, fields: &mut BTreeSet<String>) {
+    let each =
+        |key: &str| schema.get(key).map_or(&[][..], |it| it.as_array().map_or(slice::from_ref(it), Vec::as_slice));
+    let named = schema["$ref"].as_str().map(|name| root.pointer(&name[1..]).expect("a definition"));
+    for variant in ["allOf", "anyOf", "oneOf"].into_iter().flat_map(each).chain(named) {
+        add_fields(variant, root, place, fields);
+    }
+    for item in ["items", "additionalProperties"].into_iter().flat_map(each) {
+        add_fields(item, root, &format!("{place}/*"), fields);
+    }
+    for (name, field) in schema["properties"].as_object().into_iter().flatten() {
+        let place = format!("{place}/{name}");
+        add_fields(field, root, &place, fields);
+        fields.insert(place);
+    }
+}
+
+/// The stored runs lack many optional fields, so they cannot guard those. `UPDATE=1` adds new fields to the list, and removes none.
+#[test]
+fn a_line_keeps_every_field_that_was_ever_stored() {
+    let mut fields = BTreeSet::new();
+    for document in Document::ALL.into_iter().filter(|&document| document != Document::Config) {
+        let schema = document.schema();
+        add_fields(&schema, &schema, document.file_name().trim_end_matches(".json"), &mut fields);
+    }
+    let path = support::repository::root().join("engine/tests/data/stored/fields.txt");
+    let stored: BTreeSet<String> = fs::read_to_string(&path).expect("the list").lines().map(Into::into).collect();
+    let lost: Vec<_> = stored.difference(&fields).collect();
+    assert!(lost.is_empty(), "stored runs have {lost:#?}: keep these names, or migrate them and edit fields.txt");
+    if std::env::var_os("UPDATE").is_some() {
+        fs::write(path, Vec::from_iter(fields).join("\n") + "\n").expect("written");
+    } else {
+        assert!(fields == stored, "fields.txt lacks a new field: run this with UPDATE=1");
     }
 }
 
