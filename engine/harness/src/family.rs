@@ -87,10 +87,13 @@ pub struct Family {
     pub note: fn(&Point) -> Option<String>,
     /// Returns its own way to run a point; `None` where clients send commands to a cluster, or the point is not its own.
     pub runner: fn(&Point) -> Option<&'static dyn Runner>,
+    /// How its protocols that order no commands are measured, in trials without clients.
     pub trials: Option<Trials>,
     /// Its bundled configs, under the words by which `quorumbench list all` groups them.
     pub configs: &'static [(&'static str, &'static [BundledConfig])],
+    /// Returns its own source of a client's commands; `None` if the point is not its own.
     pub workload: NewWorkload,
+    /// Returns its part in a replica of a store, such as asking a quorum; `None` if the point is not its own.
     pub coordination: NewCoordination,
     /// Returns the time that its users' work may go on after the window, without a fault.
     pub settling_time: fn(&Point) -> Duration,

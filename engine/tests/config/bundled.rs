@@ -17,7 +17,7 @@ fn every_config_of_the_folder_is_listed_and_says_what_it_answers() {
     assert_eq!(files, listed);
     for config in CONFIGS.iter() {
         assert!(question(config.text).is_some_and(|question| question.contains('?')), "{}", config.path);
-        assert!(config.takes().is_some(), "{} does not say how long it takes", config.path);
+        assert!(config.takes().is_some(), "{} lacks a line like `# Takes about 3 s on two cores.`", config.path);
     }
 }
 

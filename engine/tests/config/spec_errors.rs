@@ -1,6 +1,6 @@
 //! Every mistake that a config can have, with the exact error message.
 //!
-//! The cases are in `data/spec_errors.txt`. `UPDATE=1 cargo test --test all spec_errors` writes the current messages there.
+//! The cases are in `data/spec_errors.txt`. With `UPDATE=1`, the test writes the current messages there.
 
 use std::fmt::Write as _;
 use std::fs;
