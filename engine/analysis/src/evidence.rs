@@ -37,7 +37,7 @@ pub enum Evidence {
     Differs,
     /// The values are the same within this share.
     Same(f64),
-    /// The interval includes 1, and reaches beyond [`MAX_SAME`].
+    /// The interval includes 1, and reaches beyond `MAX_SAME`.
     Noisy,
     /// A value is only a lower bound.
     Bounded,

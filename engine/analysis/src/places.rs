@@ -195,16 +195,12 @@ pub(super) fn quoted(text: &str) -> String {
     if text.contains(", ") && !text.contains('"') { format!("\"{text}\"") } else { text.into() }
 }
 
-/// Returns the usual name of an axis. Results store some under an older one.
+/// Returns the usual name of an axis. Results store some under another one.
 pub(super) fn axis_text(axis: &str) -> &str {
     match axis {
-        "card" => "nic",
-        "hosts" => "workers",
         "letter_reorder" => "replication.reorder",
         "letter_loss" => "replication.loss",
-        "liar" => "byzantine",
-        "observers" => "learners",
-        _ => axis,
+        _ => quorumbench_config::spec::usual_name(axis),
     }
 }
 

@@ -1,6 +1,6 @@
 //! The smaller families of protocols and workloads, a folder each.
 //!
-//! **This crate is internal, and any release may change it.** Each folder imports only from folders above it in this table:
+//! **This crate is internal, and any release may change it.**
 //!
 //! | folder | content |
 //! |---|---|

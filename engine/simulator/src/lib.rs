@@ -1,6 +1,6 @@
 //! Simulator, which checks the same code that is measured.
 //!
-//! **This crate is internal, and any release may change it.** Programs use `quorumbench_simulator`, which exports the stable part.
+//! **This crate is internal, and any release may change it.** Programs use `quorumbench::sim`.
 //!
 //! A [`World`] runs the measured [`Node`](quorumbench_node::replica::node::Node) and [`Client`](quorumbench_node::client::Client) in virtual time,
 //! under faults drawn from a seed, and checks every published safety property after each event ([`checks`]). The same seed
@@ -23,7 +23,6 @@
 //! may leave torn) and virtual links. Its code is the real one.
 //!
 //! ```
-//! # mod quorumbench { pub use {quorumbench_config::spec, quorumbench_simulator as sim}; }
 //! use quorumbench_simulator::{ScenarioOverrides, protocols};
 //! use quorumbench_config::spec::ProtocolName;
 //!

@@ -1,7 +1,7 @@
 //! The answer of a run to the question of its config, built in one way for every experiment.
 //!
 //! The stored points are laid out as *cells*: a metric for each value of an axis, in a row for each setting of the others. From these
-//! come the [`Findings`], which are data. `wording` renders them as labelled lines, and nothing reads those again.
+//! come the `Findings`, which are data. `wording` renders them as labelled lines, and nothing reads those again.
 //! Each remark on the best settings or on the SLO has its rule and its wording in a file of `remarks`.
 
 use quorumbench_config::spec::metrics::{COMMANDS, Metric};

@@ -5,7 +5,7 @@
 //! finds a difference; the ratio of the medians exceeds the threshold; and the bootstrap interval of the ratio does
 //! not contain 1. It is the same if the interval lies within the threshold. Everything else is inconclusive, with an
 //! estimate of the repetitions needed. A repetition that answered no command ranks behind all others, and a run with
-//! only such repetitions is worse than any that answered. A [`Disturbance`] of the machine raises the threshold by
+//! only such repetitions is worse than any that answered. A `Disturbance` of the machine raises the threshold by
 //! what it can explain; rows within that are doubtful, and no regression.
 //!
 //! Counts of instructions have a threshold of at most 1 %, and need no repetitions unless they vary.
@@ -167,7 +167,7 @@ impl Comparison {
     /// Compares all points that both runs have.
     ///
     /// # Errors
-    /// [`Incomparable`] if the runs do not compare on these terms.
+    /// `Incomparable` if the runs do not compare on these terms.
     pub fn of(base: &StoredRun, new: &StoredRun, terms: &Terms) -> Result<Self, Incomparable> {
         let mut comparison = Self::under(base, new, terms, terms.threshold.min(COUNTED_THRESHOLD), false)?;
         comparison.notes.splice(0..0, settings::differences([base, new]).iter().map(Difference::note));

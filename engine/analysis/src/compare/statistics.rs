@@ -127,10 +127,10 @@ fn doubled_ranks(all: &[f64]) -> Vec<usize> {
 /// Relation between the observations of two sides.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Design {
-    /// Independent samples, judged by [`mann_whitney`] and the ratio of their medians.
+    /// Independent samples, judged by `mann_whitney` and the ratio of their medians.
     Samples,
     /// Pairs of observations taken next to each other, so that disturbances of both cancel out. Judged by
-    /// [`signed_rank`] of the logarithms of their ratios, and by the median ratio. Both sides have equally many.
+    /// `signed_rank` of the logarithms of their ratios, and by the median ratio. Both sides have equally many.
     Pairs,
 }
 

@@ -80,8 +80,8 @@ impl Format {
     }
 }
 
-/// Exports runs, which are sorted from the oldest to the newest, as one file, or several if the format [does
-/// so](Format::makes_several). Returns no file if the runs have no data for the format.
+/// Exports runs, which are sorted from the oldest to the newest, as one file, or several if the format does
+/// so. Returns no file if the runs have no data for the format.
 ///
 /// Missing metrics are null in `json`, and left out elsewhere.
 pub fn export(runs: &[StoredRun], format: Format) -> Vec<ExportFile> {

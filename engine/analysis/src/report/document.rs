@@ -14,7 +14,7 @@ pub(crate) const REPORT_SCHEMA: &str = "quorumbench.report/1";
 /// Whole report, in reading order. The page moves the sections with lines over a numeric axis to the front.
 #[derive(Clone, Debug, Serialize)]
 pub struct ReportDocument {
-    /// [`REPORT_SCHEMA`].
+    /// `REPORT_SCHEMA`.
     pub schema: &'static str,
     /// Question of the first run.
     pub title: String,

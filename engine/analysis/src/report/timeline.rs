@@ -181,7 +181,7 @@ type Intervals = BTreeMap<(String, usize), Vec<Interval>>;
 /// Interval: its second, the number of answered commands, and p99 in nanoseconds if there is one.
 type Interval = (usize, f64, Option<f64>);
 
-/// Reads the intervals of a run; none if the file is missing or has an older format.
+/// Reads the intervals of a run; none if the file is missing.
 fn intervals(path: &Path) -> io::Result<Intervals> {
     let mut intervals = Intervals::default();
     if is_absent(path) {

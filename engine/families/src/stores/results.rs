@@ -11,7 +11,7 @@ pub const CONVERGENCE_SCHEMA: &str = "quorumbench.convergence/1";
 /// A line of `points.jsonl` for a point of `crdt` or `database`: one run of all its trials.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct ConvergenceResult {
-    /// Version of this format: [`CONVERGENCE_SCHEMA`].
+    /// Version of this format: `quorumbench.convergence/1`.
     pub schema: String,
     /// The experiment's name.
     pub name: String,

@@ -13,7 +13,7 @@ pub const EPIDEMIC_SCHEMA: &str = "quorumbench.epidemic/1";
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
 #[schemars(rename = "EpidemicResult")]
 pub struct EpidemicLine {
-    /// Version of this format: [`EPIDEMIC_SCHEMA`].
+    /// Version of this format: `quorumbench.epidemic/1`.
     pub schema: String,
     /// The experiment's name.
     pub name: String,

@@ -12,7 +12,7 @@ pub(crate) const DETECTION_SCHEMA: &str = "quorumbench.detection/1";
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
 #[schemars(rename = "DetectionResult")]
 pub struct DetectionLine {
-    /// Version of this format: [`DETECTION_SCHEMA`].
+    /// Version of this format: `quorumbench.detection/1`.
     pub schema: String,
     /// The experiment's name.
     pub name: String,

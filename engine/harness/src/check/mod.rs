@@ -8,7 +8,7 @@
 //! - [`witness`] verifies an order that is already known: the slots of the replicated log. From the batches that every
 //!   replica applied and the results that every client received, it checks that this order is complete, the same on all
 //!   replicas and consistent with real time, and that replaying it gives the same results. This takes only one pass, so it
-//!   can check a run at full speed (`run --check`). [`transactions`] builds on it, across consensus groups.
+//!   can check a run at full speed (`run --check`). The check of transactions builds on it, across consensus groups.
 //!
 //! Both are **safety** checks, and neither reports a correct run. Times are taken outside the interval that they stand for
 //! (before the send, after the receipt), so an operation never looks shorter than it was. An operation without an answer may

@@ -112,7 +112,7 @@ pub struct PointRecord {
     /// Ratios of this point to its baselines in the same run and repetition; null where the run has none.
     #[serde(rename = "floor")]
     pub baseline: Option<Baseline>,
-    /// Consensus groups led by each replica; null in results from before there were several.
+    /// Consensus groups led by each replica; null if the run did not record them.
     #[serde(default)]
     pub leaders: Option<Leaders>,
     /// Reasons to doubt the numbers, each `code: explanation`.

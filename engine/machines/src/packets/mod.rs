@@ -1,8 +1,8 @@
 //! Emulated links that carry real packets and lose, delay and reorder them: `network.emulation = "packets"`.
 //!
-//! Each node has a network namespace of its own, connected in one of two ways. With [`mover`](mod@mover), a namespace has
+//! Each node has a network namespace of its own, connected in one of two ways. With `mover`, a namespace has
 //! one TUN device, and a single process moves packets between the devices when the model of each link says so. With
-//! [`netem`], a namespace has one end of a [`veth` pair](mesh) for each other node, and the kernel emulates the links. TCP
+//! `netem`, a namespace has one end of a `veth` pair for each other node, and the kernel emulates the links. TCP
 //! and QUIC thus meet the same network, and the kernel's own TCP runs over it.
 //!
 //! Nothing is left behind, whichever process dies. Namespaces have no names and disappear with the last process that uses

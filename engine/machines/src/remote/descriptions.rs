@@ -46,7 +46,7 @@ impl Hosts {
     }
 
     /// Describes all hosts as one: a property in which they differ lists each value with the number of hosts that have it.
-    /// Once they have roles, it adds these, and what depends on the hosts' order, which is that of [`Roles::in_order`].
+    /// Once they have roles, it adds these, and what depends on the hosts' order, which is that of `Roles::in_order`.
     pub fn description(&self) -> Json {
         let each: Vec<Json> = self.all.iter().map(description).collect();
         let mut description = merged(&each);

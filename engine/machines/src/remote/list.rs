@@ -85,7 +85,7 @@ impl HostList {
     /// Reads the value of `--hosts`: names separated by commas, with ranges such as `n[1-4]`; `slurm`; or the path of a TOML file.
     ///
     /// # Errors
-    /// [`HostListError`], which names the cause.
+    /// `HostListError`, which names the cause.
     pub fn parse(text: &str) -> Result<Self, HostListError> {
         let list = Self::read(text).and_then(Self::check).map_err(|why| HostListError(format!("{text}: {why}")))?;
         Ok(Self { text: text.to_owned(), ..list })

@@ -36,7 +36,7 @@ impl BatchHead {
     /// last one that went through the log.
     ///
     /// # Panics
-    /// If the batch is [`MAX_AHEAD`](Self::MAX_AHEAD) or more ahead of `settled`.
+    /// If the batch is `MAX_AHEAD` or more ahead of `settled`.
     #[inline]
     pub fn next(client: u32, sequence: u64, settled: u64, previous: Option<u64>) -> Self {
         assert!(sequence - settled < Self::MAX_AHEAD, "batch {sequence} is too far ahead of {settled}");

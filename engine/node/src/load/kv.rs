@@ -13,10 +13,11 @@ pub enum KvCommand<'a> {
     Delete(&'a [u8]),
 }
 
-/// A compare-and-swap, which [`KvCommand`] has no variant for: an opcode, the key's length, the key, the expected version and the
-/// value. The version of a value is its first eight bytes, and 0 for an absent key.
-/// In etcd, the version is the key's `mod_revision` instead. In `ZooKeeper` it is the znode's version, and a conflict
-/// costs an additional read.
+/// A compare-and-swap: an opcode, the key's length, the key, the expected version and the value. It is parsed apart from
+/// [`KvCommand`], which keeps it out of the loop that applies the usual commands.
+///
+/// The version of a value is its first eight bytes, and 0 for an absent key. In etcd, the version is the key's `mod_revision`
+/// instead. In `ZooKeeper` it is the znode's version, and a conflict costs an additional read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Swap<'a> {
     pub key: &'a [u8],

@@ -53,7 +53,7 @@ pub struct Bin {
     pub last_ns: u32,
 }
 
-/// The length of a [`Bin`].
+/// The length of a bin of the timeline.
 pub const BIN_NS: u64 = 1_000_000;
 /// The length of the slices for which response times are kept.
 pub const SLICE_NS: u64 = 50_000_000;

@@ -8,32 +8,32 @@
 //!
 //! | property | what is checked | where |
 //! |---|---|---|
-//! | election safety | a term has at most one leader, and one vote per node, across restarts (Raft paper, figure 3) | [`elections`] |
-//! | leader completeness | a leader has everything that was committed in earlier terms (figure 3) | [`elections`] |
-//! | leader append-only | a leader never overwrites or cuts its log (figure 3) | [`logs`] |
+//! | election safety | a term has at most one leader, and one vote per node, across restarts (Raft paper, figure 3) | `elections` |
+//! | leader completeness | a leader has everything that was committed in earlier terms (figure 3) | `elections` |
+//! | leader append-only | a leader never overwrites or cuts its log (figure 3) | `logs` |
 //! | learners only learn | a node that is a learner by its own log never leads (thesis, section 4.2.1) | here |
-//! | log matching | slots with the same index and term have the same batch, and the same log before them (figure 3) | [`logs`] |
-//! | only a proposed value is chosen | every accepted value is a client's batch or a no-op (*Paxos Made Simple*, section 2.1) | [`acceptors`] |
-//! | only one value is chosen | per slot; a value accepted under a higher ballot is the chosen one (sections 2.1 and 2.2, P2b) | [`acceptors`] |
-//! | only what is chosen is learned | a quorum has durably accepted every learned value, under one ballot (section 2.1) | [`acceptors`] |
-//! | promises are kept | acceptors accept nothing below a promise, and forget no promise or acceptance in a crash (sections 2.2 and 2.4) | [`acceptors`] |
-//! | one value per ballot | per slot; no ballot is used twice (section 2.2) | [`acceptors`] |
-//! | committed slots never change | on any node, across restarts | [`agreement`] |
-//! | state machine safety | all nodes apply the same at a slot (figure 3), byte for byte; a snapshot has the map's state at its slot | [`agreement`], [`commands`] |
-//! | delivery in slot order, once | without gaps | [`agreement`] |
-//! | local primary order | a primary's transactions are in the order in which it broadcast them (Zab, DSN 2011, section II.B) | [`primary`] |
-//! | global primary order | an epoch's transactions come after those of earlier epochs | [`primary`] |
-//! | primary integrity | a primary has every delivered transaction of earlier epochs | [`primary`] |
-//! | proposals leave no gap | a leader proposes every transaction to each follower, after all before it (section IV) | [`streams`] |
+//! | log matching | slots with the same index and term have the same batch, and the same log before them (figure 3) | `logs` |
+//! | only a proposed value is chosen | every accepted value is a client's batch or a no-op (*Paxos Made Simple*, section 2.1) | `acceptors` |
+//! | only one value is chosen | per slot; a value accepted under a higher ballot is the chosen one (sections 2.1 and 2.2, P2b) | `acceptors` |
+//! | only what is chosen is learned | a quorum has durably accepted every learned value, under one ballot (section 2.1) | `acceptors` |
+//! | promises are kept | acceptors accept nothing below a promise, and forget no promise or acceptance in a crash (sections 2.2 and 2.4) | `acceptors` |
+//! | one value per ballot | per slot; no ballot is used twice (section 2.2) | `acceptors` |
+//! | committed slots never change | on any node, across restarts | `agreement` |
+//! | state machine safety | all nodes apply the same at a slot (figure 3), byte for byte; a snapshot has the map's state at its slot | `agreement`, `commands` |
+//! | delivery in slot order, once | without gaps | `agreement` |
+//! | local primary order | a primary's transactions are in the order in which it broadcast them (Zab, DSN 2011, section II.B) | `primary` |
+//! | global primary order | an epoch's transactions come after those of earlier epochs | `primary` |
+//! | primary integrity | a primary has every delivered transaction of earlier epochs | `primary` |
+//! | proposals leave no gap | a leader proposes every transaction to each follower, after all before it (section IV) | `streams` |
 //! | relays keep order | of the frames that a leader sent to a node, its protocol gets a subsequence, with sender and bytes unchanged | `relays` |
 //! | silent relays are bypassed | no leader routes through a node that it has not heard for an election timeout | `relays` |
-//! | applied at most once | every batch of a client, however often it was sent | [`commands`] |
-//! | client order | a client's batches are chosen in the order in which it sent them, except those that it gave up; checked for Raft and Zab | [`commands`] |
-//! | nothing acknowledged is lost | every answered batch is committed, and durable in the journals of a majority | [`commands`] |
-//! | replies do not contradict | a reply equals the map's answer at that place of the log | [`commands`] |
-//! | real-time order | a batch that was answered before another was sent comes before it | [`commands`] |
-//! | linearizable reads | a read that bypasses the log, as of a slot, returns the map's state there; the slot is no older than what clients knew when the read was sent | [`commands`] |
-//! | stale reads were once true | the same, except that the slot need only be as new as what this client knew | [`commands`] |
+//! | applied at most once | every batch of a client, however often it was sent | `commands` |
+//! | client order | a client's batches are chosen in the order in which it sent them, except those that it gave up; checked for Raft and Zab | `commands` |
+//! | nothing acknowledged is lost | every answered batch is committed, and durable in the journals of a majority | `commands` |
+//! | replies do not contradict | a reply equals the map's answer at that place of the log | `commands` |
+//! | real-time order | a batch that was answered before another was sent comes before it | `commands` |
+//! | linearizable reads | a read that bypasses the log, as of a slot, returns the map's state there; the slot is no older than what clients knew when the read was sent | `commands` |
+//! | stale reads were once true | the same, except that the slot need only be as new as what this client knew | `commands` |
 //! | linearizability | some order of all operations explains all results of the clients | [`history`](super::history) |
 //! | linearizability is decided | the search ends within its limits; giving up is a failure | [`history`](super::history) |
 //! | correct nodes are well-formed | no node refuses another's frame, or its own records | the world |

@@ -50,7 +50,7 @@ impl Point {
     /// All coordinates, varied or not, by coordinate name and in the shortest form of a config: `"64B"`, `64`, `"poisson"`.
     ///
     /// Axes that do not apply (the rate of a closed loop) are absent. So is a value that is left to the program: its
-    /// [choice](quorumbench_harness::results::PointRecord::chosen) does not make two experiments different.
+    /// choice does not make two experiments different.
     pub fn axes(&self) -> Map<String, Json> {
         let chosen_here = |(name, value): &&(&str, Value)| !is_left_open(name, value);
         let given = self.coordinates.iter().filter(chosen_here);

@@ -103,6 +103,11 @@ pub(in crate::spec) fn own_name<'a>(section: &str, word: &'a str) -> &'a str {
     alias.map_or(word, |&(.., name)| name)
 }
 
+/// Returns the field's word for a key, or else the key's own name.
+pub fn usual_name(name: &str) -> &str {
+    ALIASES.iter().find(|&&(.., own)| own == name).map_or(name, |&(_, alias, _)| alias)
+}
+
 /// The field's words for keys: the section, the word, and the key's own name.
 pub(in crate::spec) const ALIASES: [(&str, &str, &str); 5] = [
     ("cluster", "byzantine", "liar"),

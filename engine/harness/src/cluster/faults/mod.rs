@@ -25,5 +25,4 @@ pub(crate) use pacing::Pacer;
 pub use pacing::Progress;
 pub(crate) use plan::FaultPlan;
 pub use plan::FaultTarget;
-pub use report::of as reports;
 pub use report::{FaultReport, Side, SplitReport};

@@ -9,7 +9,7 @@ use quorumbench_node::measure::{OperationRecording, Recording, Timeline, Window}
 use quorumbench_node::replica::node::NodeStats;
 use quorumbench_protocols::NodeId;
 
-use super::{Evidence, FaultPlan, FaultReport, Offer, observed, reports};
+use super::{Evidence, FaultPlan, FaultReport, Offer, observed, report};
 use crate::check::witness::Trace;
 use crate::cluster::reports::control::Control;
 use crate::cluster::reports::event::Event;
@@ -90,7 +90,7 @@ impl ClusterReport {
     ) -> Vec<FaultReport> {
         let done = plan.into_done();
         let clock_error_ns = self.hosts.as_ref().map_or(0, |hosts| hosts.clock_error_ns);
-        let faults = reports(&done, point, window, timeline, events, clock_error_ns);
+        let faults = report::of(&done, point, window, timeline, events, clock_error_ns);
         let offer = Offer::of(point, &faults);
         let writes: Vec<&[u64]> = self.nodes[..point.replica_nodes()].iter().map(|node| &node.writes[..]).collect();
         let evidence = Evidence {

@@ -68,7 +68,7 @@ pub struct FaultReport {
 }
 
 /// Returns the effects of a plan's faults. The times of events may be off by `clock_error_ns`.
-pub fn of(
+pub(super) fn of(
     faults: &[(Fault, Done)],
     point: &Point,
     window: Window,

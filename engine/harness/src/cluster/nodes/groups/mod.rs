@@ -71,7 +71,7 @@ impl<P: Protocol, M: Machine> Groups<P, M> {
         Self { indices: (0..=last).map(|group| groups.binary_search(&group).ok()).collect(), ..self }
     }
 
-    /// Tells the relays of all groups about the [reachability] of the replicas in `config`.
+    /// Tells the relays of all groups about the reachability of the replicas in `config`.
     #[must_use]
     pub fn among(self, config: &Config) -> Self {
         let has_relays = self.nodes.iter().any(|node| node.relaying.is_some());

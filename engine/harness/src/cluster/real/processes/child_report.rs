@@ -13,7 +13,7 @@ use quorumbench_machines::remote::HeldMessages;
 use quorumbench_node::load::command::DrawnCommand;
 use quorumbench_node::measure::live::Slot;
 
-use super::message::{Failure, ToConductor};
+use super::message::{NodeFailure, ToConductor};
 use crate::check::witness::{Asked, ReplicaTrace, Served};
 use crate::cluster::nodes::setup::NodeSetup;
 use crate::cluster::reports::control::Control;
@@ -36,7 +36,7 @@ pub(super) struct Shown {
 /// The combined messages of one process.
 #[derive(Debug, Default)]
 pub(super) struct ChildReport {
-    pub(super) failure: Option<Failure>,
+    pub(super) failure: Option<NodeFailure>,
     /// The latest report, without its long parts.
     pub(super) report: NodeReport,
     /// True if the process ended in good order, with its final report.

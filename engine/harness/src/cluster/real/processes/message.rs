@@ -67,7 +67,7 @@ pub(super) enum ToConductor<'a> {
     /// Live counters of a client, if they are displayed.
     Seen(Snapshot),
     /// The node failed.
-    Failed(Failure),
+    Failed(NodeFailure),
     /// A piece of the transcript of a client's transactions.
     Transcript(Cow<'a, [u8]>),
     /// Finished intervals of a client, sent during the run.
@@ -87,7 +87,7 @@ pub(super) enum ToConductor<'a> {
 
 /// Reason why a node failed.
 #[derive(Debug, Serialize, Deserialize)]
-pub enum Failure {
+pub enum NodeFailure {
     Transport { text: String, os_error: Option<i32> },
     Panicked,
 }
@@ -104,7 +104,7 @@ pub(super) fn send_pieces<'a, T: Clone>(
     entries.chunks(PIECE).try_for_each(|piece| outlet.send(&message(Cow::Borrowed(piece))))
 }
 
-impl From<DriveError> for Failure {
+impl From<DriveError> for NodeFailure {
     fn from(error: DriveError) -> Self {
         match error {
             DriveError::Transport { source, .. } => source.into(),
@@ -113,13 +113,13 @@ impl From<DriveError> for Failure {
     }
 }
 
-impl From<io::Error> for Failure {
+impl From<io::Error> for NodeFailure {
     fn from(error: io::Error) -> Self {
         Self::Transport { text: error.to_string(), os_error: error.raw_os_error() }
     }
 }
 
-impl Failure {
+impl NodeFailure {
     /// Returns the error that `node` would have caused as a thread.
     pub fn of(self, node: String) -> DriveError {
         match self {

@@ -49,7 +49,7 @@ mod node;
 mod process;
 
 use child_report::{ChildReport, Shown};
-pub use message::Failure as NodeFailure;
+pub use message::NodeFailure;
 use message::{Assignment, ToNode};
 pub use node::node;
 pub use process::Process;

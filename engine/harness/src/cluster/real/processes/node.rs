@@ -14,7 +14,7 @@ use quorumbench_machines::process::child::{self, ChildError};
 use quorumbench_machines::process::ports;
 use quorumbench_transports::Clock;
 
-use super::message::{Assignment, Failure, ToConductor, ToNode, send_applied, send_pieces};
+use super::message::{Assignment, NodeFailure, ToConductor, ToNode, send_applied, send_pieces};
 use crate::check::witness::ClientTrace;
 use crate::cluster::nodes::build::ReplicaWithLog;
 use crate::cluster::real::loops;
@@ -48,7 +48,7 @@ pub fn node() -> Result<(), ChildError> {
 }
 
 /// Runs the node from listening to its final report.
-fn serve(assignment: Assignment<'_>, outlet: &Outlet, mut inlet: Inlet) -> Result<(), Failure> {
+fn serve(assignment: Assignment<'_>, outlet: &Outlet, mut inlet: Inlet) -> Result<(), NodeFailure> {
     let Assignment { point, setup, endpoint: config, incarnations, epoch_ns, address } = assignment;
     let point = point.into_owned();
     let listener = address.map(if incarnations.count == 0 { ports::bind } else { ports::bind_again }).transpose()?;
