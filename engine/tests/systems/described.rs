@@ -399,3 +399,13 @@ fn tune_searches_the_settings_of_a_description_and_its_report_needs_no_descripti
     let reported = desk.run(&["report", search.to_str().expect("UTF-8")]);
     assert_eq!(reported.code, Some(0), "{reported:?}");
 }
+
+#[test]
+#[ignore = "long"]
+fn a_search_that_loses_writes_in_a_failover_is_invalid() {
+    let set = ["tune=mock.flaw", "flaw=lossy,none", "reads=0", "keys=uniform:3"];
+    let options = ["--goal", "min-p50", "--json", "--accept-send-lag"];
+    let said = desk(LINES, KILL).run(&[&["tune"], &RUN[1..], &options, &set_arguments(&set)].concat());
+    assert!(said.code == Some(5) && said.err.contains("mock has lost"), "{said:?}");
+    assert_eq!(whole(&said.out)["verdict"], "failed");
+}

@@ -379,22 +379,22 @@ impl TuneArgs {
         let interrupted = matches!(error, Stop::Bench(TrialError::Run(RunError::Interrupted)));
         folder.document["error"] = json!(error.to_string());
         folder.end(if interrupted { "interrupted" } else { "failed" });
-        if let Stop::File { .. } | Stop::Bench(TrialError::Unstored { .. } | TrialError::Run(RunError::Store(_))) =
-            error
-        {
-            if self.json {
-                folder.document["steps"] = json!(folder.steps);
-                print(&format!("{}\n", folder.document));
-            } else {
-                print(&folder.steps.iter().map(|step| line(step, &space.metrics()) + "\n").collect::<String>());
-            }
+        let is_unstored = matches!(
+            error,
+            Stop::File { .. } | Stop::Bench(TrialError::Unstored { .. } | TrialError::Run(RunError::Store(_)))
+        );
+        if self.json && (is_unstored || is_violated) {
+            folder.document["steps"] = json!(folder.steps);
+            print(&format!("{}\n", folder.document));
+        } else if is_unstored {
+            print(&folder.steps.iter().map(|step| line(step, &space.metrics()) + "\n").collect::<String>());
         }
         say(error);
         if let Some(error) = &folder.store_error {
             say(error);
         }
-        // A damaged journal would stop a resumed search too.
-        if !matches!(error, JournalError::Damaged { .. }) {
+        // These would stop a resumed search too.
+        if !is_violated && !matches!(error, JournalError::Damaged { .. }) {
             note(&format!(
                 "finished runs are kept; to continue: {} tune --resume {}{}",
                 program::command(),
