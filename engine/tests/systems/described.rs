@@ -286,7 +286,7 @@ fn a_description_in_another_encoding_gives_the_same_commands_and_runs_none() {
     let desk = desk(LINES, "");
     let planned = run(&desk, &["--dry-run"], &[]).out;
     assert!(
-        planned.contains("\n  member 2: ./mock lines none 127.0.0.1:7020 127.0.0.1:7021 '127.0.0.1:7001,"),
+        planned.contains("\n  member 2: ./mock lines none 127.0.0.1:7020 127.0.0.1:7021 127.0.0.1:7001,"),
         "{planned}"
     );
     let windows = format!("\u{feff}{}", LINES.replace('\n', "\r\n"));

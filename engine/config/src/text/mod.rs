@@ -204,10 +204,14 @@ pub(crate) fn ip_address(text: &str) -> Option<String> {
 
 /// Returns a word as a shell must get it.
 pub fn shell_word(word: &str) -> String {
+    // The library would also quote each option with a value, and each list.
+    if !word.is_empty() && word.chars().all(|c| c.is_ascii_alphanumeric() || "/._-=,:".contains(c)) {
+        return word.into();
+    }
     shlex::Quoter::new().allow_nul(true).quote(word).expect("only NUL can be refused").into_owned()
 }
 
-/// Returns the option that sets a key, as a shell must get it. The `=` stays outside of quotes, so that most options have none.
+/// Returns the option that sets a key, as a shell must get it.
 pub fn set_option(key: &str, value: &str) -> String {
     format!("--set {}={}", shell_word(key), shell_word(value))
 }
