@@ -44,7 +44,10 @@ fn members_listen_only_on_their_ports_and_end_however_the_run_ends() {
                     --cert $member/certificate.pem --key $member/key.pem get --prefix --keys-only /quorumbench | grep -q .
             }}
             await serves
-            listens n2
+            # The other two members can serve while this one starts.
+            has_started() {{ listens n2 >ports; grep -q :7103 ports; }}
+            await has_started
+            cat ports
             {how}
             ended
             for n in n1 n2 n3; do await eval \"! on $n pgrep -x etcd\"; done; echo gone"
