@@ -16,7 +16,7 @@ take() { # NAME CONFIG [--set KEY=VALUE]...
     cp "$out/$name"/*/{manifest.json,points.jsonl,intervals.csv} "$kept"
     # Removes the local paths.
     sed -i '/^  "folder": /d' "$kept/manifest.json"
-    grep -vE '^(Results: |Report: |  \(any browser)' "$out/$name/table.txt" | sed '/./,$!d' >"$kept/table.txt"
+    grep -vE '^(Results: |Report: |  \(any browser)' "$out/$name/table.txt" | sed -z 's/^\n*//; s/\n*$/\n/' >"$kept/table.txt"
     ${CARGO_TARGET_DIR:-target}/dist/quorumbench report "$kept" --out "$out/$name/report.html" --svg "$kept"
 }
 
