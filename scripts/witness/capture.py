@@ -28,6 +28,8 @@ class Batch:
     id: BatchId
     commands: int
     is_logged: bool
+    # The replica to which it was first sent, and when.
+    receiver: int
     sent: int
     answered: float = NEVER
 
@@ -59,7 +61,7 @@ class Cluster:
         for frame, receiver in sorted(frames, key=lambda pair: pair[0].began):
             if frame.kind in (SUBMIT, READ) and len(frame.body) == BATCH_HEAD.size:
                 client, commands, sequence = BATCH_HEAD.unpack(frame.body)
-                batch = Batch(BatchId(client, frame.group, sequence), commands, frame.kind == SUBMIT, frame.began)
+                batch = Batch(BatchId(client, frame.group, sequence), commands, frame.kind == SUBMIT, receiver, frame.began)
                 if batch.id not in batches:
                     batches[batch.id] = waiting[client, frame.group][sequence] = batch
             elif frame.kind in (APPLIED, SERVED):
@@ -73,6 +75,14 @@ class Cluster:
     def sends(self, node):
         """Returns the moments at which a node sent anything, in order."""
         return sorted(packet.at for stream in self.streams if stream.sender == node for packet in stream.packets)
+
+    def sends_by_peer(self, node):
+        """Returns those moments for each peer. They count turns, since one turn can send to all peers, as when a client probes."""
+        moments = defaultdict(list)
+        for stream in self.streams:
+            if stream.sender == node:
+                moments[stream.receiver] += [packet.at for packet in stream.packets]
+        return {peer: sorted(own) for peer, own in moments.items()}
 
 
 @dataclass

@@ -67,9 +67,9 @@ def commands(point, cluster, readings):
         return Range(sent - 1, sent + 1 + result['errors'])
     ranges = []
     for client in cluster.clients:
-        sends = cluster.sends(client)
+        sends = cluster.sends_by_peer(client)
         own = [batch for batch in batches if batch.id.client == client]
-        events = [Event(held(point, around(sends, batch.sent, 1, 1)), batch.commands) for batch in own]
+        events = [Event(held(point, around(sends[batch.receiver], batch.sent, 1, 1)), batch.commands) for batch in own]
         ranges.append(count(events, Edges(readings.of_node(client).opening, Span(NEVER, NEVER))))
     least, most = total(ranges)
     # A Poisson loop that is behind sends commands of the warm-up within the window.
@@ -83,10 +83,10 @@ def answers(cluster, readings):
     batches = cluster.batches()
     ranges = []
     for client in cluster.clients:
-        sends = cluster.sends(client)
+        sends = cluster.sends_by_peer(client).values()
         own = [batch for batch in batches if batch.id.client == client and batch.answered < NEVER]
         # An answer may just miss one turn, and the next turn sends before it reads the counters.
-        events = [Event(around(sends, batch.answered, 0, 3), batch.commands) for batch in own]
+        events = [Event(min(around(moments, batch.answered, 0, 3) for moments in sends), batch.commands) for batch in own]
         ranges.append(count(events, readings.of_node(client)))
     return total(ranges)
 

@@ -10,6 +10,7 @@ import struct
 from collections import Counter, defaultdict
 from dataclasses import dataclass
 from functools import cache
+from itertools import product
 
 from .. import MS, SECOND, US, proc
 from ..results import Point
@@ -34,6 +35,8 @@ class Scenario:
     stall: int = 0
     stalled_step: str = 'in the cluster'
     stalled_batch: int = 80
+    # True if the client probes all replicas in the turns in which it sends a batch, or just misses an answer.
+    is_probing: bool = False
     # The share of the time that the host takes, in pieces of `steal_piece` nanoseconds.
     steal_share: float = 0
     steal_piece: int = 30 * US
@@ -107,7 +110,7 @@ class Run:
         return Point(result, WARMUP, self.noticed)
 
     def connect(self):
-        for node, peer in (CLIENT, LEADER), *((LEADER, follower) for follower in FOLLOWERS):
+        for node, peer in (CLIENT, LEADER), *product((CLIENT, LEADER), FOLLOWERS):
             for sender, receiver, flags in (node, peer, 0x02), (peer, node, 0x12):
                 # Sequence numbers wrap around within the run.
                 first = (1 << 32) - self.chance.randrange(1, 20_000)
@@ -155,12 +158,17 @@ class Run:
         body = struct.pack('<IIQQ', CLIENT, len(due), self.sequence, 0) + b'command!' * len(due)
         self.work('client', 12 * US, 'before sending')
         self.send(CLIENT, LEADER, frame(0x80, CLIENT, body=body))
+        self.probe(FOLLOWERS)
         self.end_turn(CLIENT, sent)
         entry = frame(0x03, LEADER, body=body)
         for follower in FOLLOWERS:
             self.send(LEADER, follower, entry)
         self.write_log(LEADER, entry)
         self.work('replica', self.chance.randrange(200, 400) * US, 'in the cluster')
+        if self.scenario.is_probing and self.batch is None:
+            # The window may open in a turn that only probes.
+            self.probe((LEADER, *FOLLOWERS))
+            self.end_turn(CLIENT, self.now)
         answer = frame(0x81, LEADER, words=(self.sequence, 1, self.sequence + 1))
         is_early = self.batch is not None and self.batch == self.scenario.early_batch
         if is_early:
@@ -175,12 +183,18 @@ class Run:
         self.end_turn(LEADER, self.now)
         self.spent[proc.CLIENT_WAIT] += 10 * US
         self.now += 10 * US
+        self.probe((LEADER, *FOLLOWERS))
         self.work('client', self.chance.randrange(10, 20) * US, 'before the answer is seen')
         self.counters[CLIENT]['answers'] += len(due) if self.opened <= self.now < self.closed else 0
         for moment in due:
             if moment >= self.opened:
                 self.response_times.append(self.now - moment)
                 self.service_times.append(self.now - sent)
+
+    def probe(self, replicas):
+        if self.scenario.is_probing:
+            for replica in replicas:
+                self.send(CLIENT, replica, frame(0x86, CLIENT))
 
     def work(self, role, duration, step):
         scenario = self.scenario

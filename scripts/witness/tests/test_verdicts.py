@@ -25,6 +25,9 @@ AT_THE_EDGES = [
     Scenario('closed', batches=160, stall=5 * SECOND, stalled_step=step, stalled_batch=batch)
     for batch, step in ((0, STEPS[0]), (0, STEPS[2]), (159, STEPS[0]), (159, STEPS[1]))
 ]
+PROBING = [
+    Scenario('closed', seed, stall=5 * SECOND, stalled_step=STEPS[2], stalled_batch=159, is_probing=True) for seed in range(8)
+]
 
 # The path of each count in a result, and the row that must find its error.
 COUNTS = {
@@ -95,7 +98,7 @@ def exit_code(table):
 
 class Counts(unittest.TestCase):
     def test_true_counts_pass_and_counts_7_percent_off_fail(self):
-        for scenario in QUIET[:1] + STOLEN[:1] + STALLED[:1] + AT_THE_EDGES:
+        for scenario in QUIET[:1] + STOLEN[:1] + STALLED[:1] + AT_THE_EDGES + PROBING:
             with self.subTest(scenario):
                 table = observed(scenario).counts()
                 self.assertEqual(exit_code(table), 0, table.out.getvalue())
