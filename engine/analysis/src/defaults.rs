@@ -94,6 +94,10 @@ impl Defaults {
         for name in distinct(lines.into_iter().flat_map(choices).filter(|name| !is_axis(name))) {
             let values = [recorded(0, &name), recorded(1, &name)];
             let key = Spec::keys().iter().find(|key| key.coordinate == name);
+            // No result depends on the value that a run finds for an instrument.
+            if key.is_some_and(|key| key.start.is_some()) {
+                continue;
+            }
             changed.push(if name == WINDOW_BYTES {
                 let values = values.map(|value| value.map(|text| text.parse().map_or(text, bytes_text)));
                 ChangedDefault { name: format!("{} in bytes", keys::WINDOW), values }

@@ -1,12 +1,13 @@
 //! Limits on metrics, such as `p99<5ms`, of which an SLO consists.
 
+use quorumbench_config::spec::keys::OUTSTANDING;
 use quorumbench_config::spec::metrics::{COMMANDS, Combine, Metric, ResultKind, Scale};
 use quorumbench_config::spec::{OperationKind, Question, Spec, duration_ns, metric_help, size_bytes};
 use quorumbench_config::text::terminal::visible;
 use quorumbench_config::text::{folded, joined};
-use quorumbench_harness::diagnosis::doubts::{Doubt, failing};
+use quorumbench_harness::diagnosis::doubts::{Doubt, UNDECIDING, failing};
 use quorumbench_harness::diagnosis::warnings::{OVERLOADED, commands_beyond};
-use quorumbench_harness::results::StoredRun;
+use quorumbench_harness::results::{StoredRun, bounds_in};
 use serde::Serialize;
 use serde_json::Value as Json;
 
@@ -161,6 +162,9 @@ impl Limit {
             // A repetition without any case has no worst one.
             return Some(Cause::NotMeasured);
         }
+        if let Some(cause) = self.unsettled_in(point, limited) {
+            return Some(cause);
+        }
         let commands = point.lines.iter().filter_map(|line| metric.commands(line)).min().unwrap_or(u64::MAX);
         if let Some(needed) = metric.quantile().map(|it| commands_beyond(it, 1)).filter(|&needed| commands < needed) {
             return Some(Cause::TooFewCommands { commands, needed });
@@ -176,11 +180,36 @@ impl Limit {
             return Some(Cause::Unproven { value: share.value, bound: share.worst, trials: share.trials });
         }
         match failing(&point.lines, metric, limited) {
+            Some(Doubt { kind, .. }) if UNDECIDING.contains(&kind.code) => {
+                Some(Cause::Unsettled { value, doubt: kind.mark })
+            }
             Some(Doubt { kind, .. }) => {
                 Some(Cause::Invalid { value, doubt: kind.mark, allowed_by: kind.measured_by.first().copied() })
             }
             None => Some(Cause::Invalid { value, doubt: self.luck(point)?, allowed_by: None }),
         }
+    }
+
+    /// Returns the cause if the bounds of some repetition lie on both sides of the limit, and nothing else misses it.
+    fn unsettled_in(&self, point: &Point, limited: &[Metric]) -> Option<Cause> {
+        let metric = self.metric;
+        let mut open = None;
+        for line in &point.lines {
+            let Some(value) = metric.limited_value(line) else { continue };
+            let (bounds, doubt) = match bounds_in(line, metric) {
+                _ if is_latency_of_saturation(line, metric) => ([None; 2], SATURATING),
+                Some(bounds) => (bounds, "not settled"),
+                None => ([Some(1.0); 2], ""),
+            };
+            let ends = [bounds[0].map_or(0.0, |it| it * value), bounds[1].map_or(f64::INFINITY, |it| it * value)];
+            match ends.map(|end| self.admits(end)) {
+                [false, false] => return None,
+                [true, true] => {}
+                _ => open = Some(Cause::Unsettled { value, doubt }),
+            }
+        }
+        let fails = |doubt: Doubt| !UNDECIDING.contains(&doubt.kind.code) && doubt.kind.code != OVERLOADED;
+        open.filter(|_| !failing(&point.lines, metric, limited).is_some_and(fails))
     }
 
     /// Returns why a point that has met the limit would miss it in a longer run.
@@ -192,6 +221,14 @@ impl Limit {
             .then_some("theory expects more")
     }
 }
+
+/// Returns true for a latency of a closed loop whose load the run has raised until the cluster was saturated. It is the time in
+/// that load's own queue.
+pub(super) fn is_latency_of_saturation(line: &Json, metric: Metric) -> bool {
+    line["chosen"][OUTSTANDING.coordinate].is_number() && metric.place.contains("/response_ns/")
+}
+
+const SATURATING: &str = "a closed loop that saturates the cluster measures its own queue; use an open loop";
 
 /// Refuses a config that lacks the protocol or setting that a metric needs.
 ///
@@ -243,6 +280,11 @@ pub(super) enum Cause {
         bound: f64,
         trials: u64,
     },
+    /// The value is only a bound, or too imprecise to decide.
+    Unsettled {
+        value: f64,
+        doubt: &'static str,
+    },
     NeverEnded,
     UnfinishedTrials,
     NotMeasured,
@@ -253,6 +295,13 @@ pub(super) enum Cause {
     },
     /// The rate of a curve is not sustained.
     Overloaded,
+}
+
+impl Cause {
+    /// Returns whether a longer run might meet the limit.
+    pub(super) const fn is_undecided(self) -> bool {
+        matches!(self, Self::Unsettled { .. } | Self::Unproven { .. })
+    }
 }
 
 /// Parses the value of a limit.
@@ -322,7 +371,7 @@ impl Limits {
     /// Returns why a point misses one of these limits.
     pub(super) fn missed_by(&self, limit: &Limit, point: &Point) -> Option<Cause> {
         let limited: Vec<_> = self.metrics().collect();
-        let is_certain = |cause: &Cause| !matches!(cause, Cause::Unproven { .. });
+        let is_certain = |cause: &Cause| !cause.is_undecided();
         let of_point = self.limits.iter().filter(|other| ResultKind::of(&point.lines[0]).has(other.metric));
         let mut causes = of_point.filter_map(|other| other.missed_by(point, &limited));
         // A point that misses another limit anyway gets no further trials, and needs none.

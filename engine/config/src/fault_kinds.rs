@@ -19,6 +19,8 @@ pub struct Fault {
     pub target: Target,
     /// Duration, after which the fault is undone; `None` if it is permanent or instantaneous.
     pub lasts: Option<Duration>,
+    /// True if it is undone only once the cluster serves again. `lasts` is then the least that it lasts.
+    pub lasts_until_served: bool,
 }
 
 names! {
@@ -173,7 +175,7 @@ impl Fault {
 
     /// Creates a fault of the leader that is never undone.
     pub const fn new(at: Duration, kind: FaultKind) -> Self {
-        Self { at, kind, target: Target::Leader, lasts: None }
+        Self { at, kind, target: Target::Leader, lasts: None, lasts_until_served: false }
     }
 
     /// Returns the same fault for another target.

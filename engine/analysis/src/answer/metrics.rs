@@ -7,7 +7,7 @@ use quorumbench_harness::family;
 
 use super::cells::{DOWNTIME, Layout};
 use super::problems;
-use crate::limits::Limits;
+use crate::limits::{Limits, is_latency_of_saturation};
 use crate::points::Point;
 
 /// Warnings that the usual metrics do not show, each with the metric that does.
@@ -55,7 +55,10 @@ impl Layout<'_> {
         }
         // An open loop answers what it offers.
         let tells = |metric: &Metric| {
-            let tells = |point: &&Point| metric.name != "throughput" || point.is_closed();
+            let tells = |point: &&Point| {
+                (metric.name != "throughput" || point.is_closed())
+                    && !is_latency_of_saturation(&point.lines[0], *metric)
+            };
             points.iter().copied().filter(tells).any(|point| point.value(*metric) > Some(0.0))
         };
         // Faults are what a config with any asks about. A slow replica shows in the tail latency rather than as downtime.

@@ -80,7 +80,7 @@ pub(super) fn missed_slo(point: &Point, limits: &Limits) -> Option<Obstacle> {
     let misses = own.filter_map(|limit| {
         let miss = Obstacle { distance: f64::INFINITY, ..Obstacle::new(ObstacleKind::MissesSlo, "misses the SLO") };
         Some(match limits.missed_by(limit, point)? {
-            Cause::Value { value } | Cause::Unproven { value, .. } => {
+            Cause::Value { value } | Cause::Unproven { value, .. } | Cause::Unsettled { value, .. } => {
                 let (distance, missed) = (mean_distance(point, limit, value), Some((MetricName(limit.metric), value)));
                 Obstacle { distance, missed, is_without_fault: point.is_worst_without_fault(limit.metric), ..miss }
             }

@@ -44,6 +44,13 @@ pub(super) fn judge(limits: &Limits, groups: &[Group]) -> Slo {
     Slo { conditions: limits.text().into(), misses, met_at, curves: rates, lucky: [], remarks }
 }
 
+impl Slo {
+    /// Returns whether the SLO is not met, but a longer run might meet it.
+    pub(super) fn is_undecided(&self) -> bool {
+        !self.misses.is_empty() && self.misses.iter().all(|miss| miss.cause.is_undecided())
+    }
+}
+
 /// Returns the verdict as the field `slo` of `--json` has it.
 ///
 /// `held` is the verdict, `missed` describes each miss, and `kept` lists the points that meet the SLO if only some do.
@@ -106,9 +113,9 @@ fn quoted_misses(limits: &Limits, limit: &Limit, group: &Group) -> Vec<Miss> {
         })
     };
     let missing = judged.iter().filter_map(|&point| Some((point, limits.missed_by(limit, point)?)));
-    let (invalid, others) =
-        missing.partition(|(_, cause)| matches!(cause, Cause::Invalid { .. } | Cause::Unproven { .. }));
-    [others, invalid].into_iter().filter_map(nearest).collect()
+    let (undecided, missing): (Vec<_>, Vec<_>) = missing.partition(|(_, cause)| cause.is_undecided());
+    let (invalid, others) = missing.into_iter().partition(|(_, cause)| matches!(cause, Cause::Invalid { .. }));
+    [others, invalid, undecided].into_iter().filter_map(nearest).collect()
 }
 
 /// Returns the highest p99 that a repetition had before its first fault, if that meets a condition on p99.
@@ -121,7 +128,10 @@ fn p99_before_fault_ns(point: &Point, limit: &Limit) -> Option<f64> {
 /// Returns a number that is higher for a worse miss.
 fn excess(metric: Metric, cause: Cause) -> f64 {
     match cause {
-        Cause::Value { value } | Cause::Invalid { value, .. } | Cause::Unproven { value, .. } => cost(metric, value),
+        Cause::Value { value }
+        | Cause::Invalid { value, .. }
+        | Cause::Unproven { value, .. }
+        | Cause::Unsettled { value, .. } => cost(metric, value),
         Cause::NeverEnded | Cause::UnfinishedTrials | Cause::Overloaded => f64::INFINITY,
         Cause::NotMeasured | Cause::TooFewCommands { .. } => f64::MIN,
     }

@@ -14,6 +14,7 @@ pub(super) fn of(run: &StoredRun, groups: &[Group], slo: Option<&Slo>, excused: 
         None => of_responses(groups, excused),
     };
     let slo = match slo {
+        Some(slo) if slo.is_undecided() => Verdict::undecided(format!("{} is neither met nor missed", slo.conditions)),
         Some(slo) if !slo.misses.is_empty() => {
             Verdict::failed(Failure::SloMissed, format!("{} is missed", slo.conditions))
         }
@@ -30,7 +31,7 @@ fn of_responses(groups: &[Group], excused: usize) -> Verdict {
     }
     let is_idle = |result: &&PointRecord| result.commands == 0 && result.offered_per_s.is_some();
     let why = if results().filter(is_idle).count() >= void {
-        "no command was due inside the window; raise load.rate or run.duration"
+        "no command was due inside the window; raise load.rate"
     } else {
         "no command completed inside the window"
     };

@@ -20,8 +20,7 @@ use std::{env, thread};
 use quorumbench_config::bundled;
 use quorumbench_config::spec::metrics::void;
 use quorumbench_config::spec::{
-    Point, Spec, is_of_question, is_of_repetitions, sets_auto_load, without_auto_load, without_question,
-    without_repetitions,
+    is_of_question, is_of_repetitions, sets_auto_load, without_auto_load, without_question, without_repetitions,
 };
 use quorumbench_config::text::console::exit::{INVALID, UNDECIDED, USAGE};
 use quorumbench_config::text::console::note;
@@ -73,6 +72,8 @@ pub struct Interleaving<'a> {
     pub overrides: &'a [String],
     /// Numbers of the points to measure, as `run --dry-run` lists them.
     pub points: &'a [usize],
+    /// The commands outstanding that both builds get, by the numbers of the points whose config leaves them open.
+    pub loads: &'a BTreeMap<usize, usize>,
     /// Repetitions of each point for each build.
     pub repetitions: usize,
     /// Seed of the first repetition. Each repetition has its own, which both builds share.
@@ -187,7 +188,6 @@ fn measure(
     let configs = [out.join("single-runs").join(config.file_name().unwrap_or_default()), config];
     let written = fs::create_dir_all(out.join("single-runs")).and_then(|()| fs::write(&configs[0], for_base));
     written.map_err(|source| failure(&configs[0], source))?;
-    let loads = chosen_loads(&text, plan);
     let begun = Instant::now();
     let counts = plan.overrides.iter().any(|set| set.starts_with("run.instructions="));
     // Points at which the base, a release without `cluster.threads`, shares threads unless it is told to pin them.
@@ -202,7 +202,7 @@ fn measure(
         for set in overrides.filter(|set| side == 1 || !is_of_question(set) && !sets_auto_load(set)) {
             command.args(["--set", set]);
         }
-        if let Some(outstanding) = loads.get(point.wrapping_sub(1)) {
+        if let Some(outstanding) = plan.loads.get(&point) {
             command.args(["--set", &format!("load.outstanding={outstanding}")]);
         }
         for description in &builds[side].systems {
@@ -259,12 +259,6 @@ fn measure(
         sides.iter_mut().for_each(|side| side.plan_round(points.len(), round));
         order(points, round..round + 1).try_for_each(|turn| take_turn(sides, turn).map(drop))
     })
-}
-
-/// Returns this build's choice of `load.outstanding` for each point, which both builds get. Empty unless all points leave it open.
-fn chosen_loads(config: &str, plan: &Interleaving<'_>) -> Vec<usize> {
-    let points = Spec::parse(config, &plan.config.to_string_lossy(), plan.overrides).map(|spec| spec.points());
-    points.unwrap_or_default().iter().map(Point::chosen_outstanding).collect::<Option<_>>().unwrap_or_default()
 }
 
 /// Runs one side once, and returns the run that it has stored under `scratch`.

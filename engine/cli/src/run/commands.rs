@@ -1,14 +1,17 @@
 //! Consensus, stores and transactions: clients send commands to a cluster.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 
 use quorumbench_config::spec::settings::byzantine::ByzantineName;
-use quorumbench_config::spec::{Placement, Point, Spec, curve_id};
+use quorumbench_config::spec::{Placement, Point, Run, curve_id};
 use quorumbench_harness::check::witness::{Claim, Trace, WitnessViolation};
 use quorumbench_harness::cluster::{self, Connections, DriveError, Extras, Measured, Phase};
 use quorumbench_harness::diagnosis::doubts::Repetition;
-use quorumbench_harness::diagnosis::warnings::{LIVELOCK, NOT_LINEARIZABLE, NOTHING_PROMISED, UNCHECKED, VIOLATED};
+use quorumbench_harness::diagnosis::warnings::{
+    LIVELOCK, NOT_LINEARIZABLE, NOT_SETTLED, NOTHING_PROMISED, OVERLOADED, UNCHECKED, VIOLATED,
+};
 use quorumbench_harness::family::{self, Findings};
 use quorumbench_harness::results::searched::SearchedCurve;
 use quorumbench_harness::results::{
@@ -16,8 +19,9 @@ use quorumbench_harness::results::{
 };
 use quorumbench_harness::runner::Runner;
 use quorumbench_harness::runner::finished::{Finished, RunError};
-use quorumbench_harness::runner::job::{Experiment, Job, PointRun};
-use quorumbench_harness::runner::references::References;
+use quorumbench_harness::runner::job::{Experiment, Job, PointRun, Threshold};
+use quorumbench_harness::runner::observer::Observer;
+use quorumbench_harness::runner::references::{Instrument, References};
 use quorumbench_machines::host;
 use quorumbench_machines::host::instructions::Instructions;
 use quorumbench_node::measure::live::Live;
@@ -25,6 +29,7 @@ use serde::Deserialize;
 use serde_json::Value as Json;
 
 use crate::run::hosts::run_of;
+use crate::run::settling::{Goal, Settled, settle};
 
 /// Returns the runner of a point: that of a family, or else the one with clients and a cluster.
 pub(super) fn runner_of(point: &Point) -> &'static dyn Runner {
@@ -48,11 +53,17 @@ pub(super) struct Examined {
     round_trip: [f64; 2],
 }
 
-impl Examined {
+impl AsRef<Measured> for Examined {
+    fn as_ref(&self) -> &Measured {
+        &self.measured
+    }
+}
+
+impl Settled<Examined> {
     /// Returns true if the point was overloaded, and neither failed nor violated a property.
-    fn has_only_fallen_behind(&self, spec: &Spec, point: &Point) -> bool {
-        let repetition = Repetition::of_probe(spec, point, run_of(spec, point), &self.measured);
-        repetition.is_overloaded() && self.measured.failure.is_none() && self.found.violation.is_none()
+    fn has_only_fallen_behind(&self) -> bool {
+        let Examined { measured, found, .. } = &self.outcome;
+        self.record.is_warned(OVERLOADED) && measured.failure.is_none() && found.violation.is_none()
     }
 }
 
@@ -61,14 +72,17 @@ impl Runner for Commands {
         count(&mut job)?;
         // The disk is probed while no cluster uses it.
         job.references.disk_under(job.point)?;
-        let Job { experiment, point, point_run, label, interrupted, .. } = job;
+        let Job { experiment, point, point_run, label, interrupted, to_prove, .. } = job;
+        // A simulated repetition depends on its seed alone, whichever thread computes it.
+        let identity = (!point.is_virtual()).then(|| Json::Object(point.axes()).to_string());
         let mut retries = if is_far_below_the_max_throughput(&job) { MAX_STALL_RETRIES } else { 0 };
         loop {
-            let live = job.observer.live();
-            let progress = &mut |phase| job.observer.phase(phase);
-            let examined = measure(experiment, point, (point_run, label), live, interrupted, progress)?;
-            if retries == 0 || !examined.has_only_fallen_behind(experiment.spec, point) {
-                return store(job, examined);
+            let known = identity.as_ref().and_then(|identity| job.references.instruments.get(identity)).cloned();
+            let task = Task { experiment, point, point_run, label, to_prove };
+            let settled = task.measure(known, interrupted, job.observer)?;
+            job.references.instruments.extend(identity.clone().map(|identity| (identity, settled.instrument.clone())));
+            if retries == 0 || !settled.has_only_fallen_behind() {
+                return store(job, settled);
             }
             retries -= 1;
         }
@@ -107,16 +121,20 @@ fn is_far_below_the_max_throughput(Job { point, dir, .. }: &Job<'_>) -> bool {
 const MAX_STALL_RETRIES: usize = 2;
 
 /// Derives the figures of a measured point, compares them with those of its baselines, and stores them.
-pub(super) fn store(mut job: Job<'_>, mut examined: Examined) -> Result<(), RunError> {
+pub(super) fn store(mut job: Job<'_>, settled: Settled<Examined>) -> Result<(), RunError> {
     let instructions = count(&mut job)?;
+    let Settled { instrument: Instrument { point, run, .. }, outcome: mut examined, unsettled, .. } = settled;
+    let point = &point;
     let is_eventful = examined.found.violation.is_some() || !examined.measured.faults.is_empty();
     if matches!(examined.measured.failure, Some(DriveError::Interrupted)) && job.finished.planned > 1 && !is_eventful {
         // `--resume` measures such a point of a sweep again, in full.
         return Err(RunError::Interrupted);
     }
-    let mut result = evaluate(&mut job, &mut examined)?;
+    examined.found.warnings.extend(unsettled.iter().map(|it| PointWarning::new(NOT_SETTLED, &it.text)));
+    let mut result = evaluate(&mut job, point, run, &mut examined)?;
+    result.bounds = unsettled.map(|unsettled| unsettled.bounds).unwrap_or_default();
     let Examined { measured, parts, found: Findings { violation, is_known_unsafe, .. }, .. } = examined;
-    let limit = Bottleneck::find(job.point, &measured, &result, job.references.disk_under(job.point)?.as_ref());
+    let limit = Bottleneck::find(point, &measured, &result, job.references.disk_under(job.point)?.as_ref());
     let limit = limit.filter(|_| !result.is_warned(LIVELOCK));
     let connections = Connections::of(&measured.connections);
     let Measured {
@@ -128,7 +146,7 @@ pub(super) fn store(mut job: Job<'_>, mut examined: Examined) -> Result<(), RunE
     result.connections = connections;
     result.counters = OwnCount::all(&counts, recording.tally.completed);
     result.regions = ByRegion::of(&regions);
-    result.operations = operations.map(|operations| ByOperation::of(job.point, &operations, &recording));
+    result.operations = operations.map(|operations| ByOperation::of(point, &operations, &recording));
     (result.stages, result.nodes, result.layout) = (stages, Some(nodes), layout);
     if !job.point.load.arrival.is_open() || result.is_behind() && result.commands > 0 {
         result.limit = limit;
@@ -161,10 +179,45 @@ fn count(job: &mut Job<'_>) -> Result<Option<Instructions>, RunError> {
     Ok(counted)
 }
 
+/// A repetition of a point that is to be measured.
+#[derive(Clone, Copy)]
+pub(super) struct Task<'a> {
+    pub(super) experiment: &'a Experiment<'a>,
+    pub(super) point: &'a Point,
+    pub(super) point_run: PointRun,
+    pub(super) label: &'a str,
+    pub(super) to_prove: &'a [Threshold],
+}
+
+impl Task<'_> {
+    /// Measures the point until it has settled, starting from the instrument of an earlier repetition if one is `known`.
+    pub(super) fn measure(
+        self,
+        known: Option<Instrument>,
+        interrupted: &AtomicBool,
+        observer: &mut dyn Observer,
+    ) -> Result<Settled<Examined>, RunError> {
+        let Self { experiment, point, point_run, label, to_prove } = self;
+        let instrument = known.unwrap_or_else(|| Instrument {
+            point: point.with_whole_values_if(is_traced(experiment, point)),
+            run: run_of(experiment.spec, point),
+            ample: BTreeSet::new(),
+        });
+        settle(experiment.spec, &Goal::of(experiment.spec, to_prove), instrument, &mut |point, run| {
+            let live = observer.live();
+            measure(experiment, (point, run), (point_run, label), live, interrupted, &mut |phase| observer.phase(phase))
+        })
+    }
+}
+
+fn is_traced(experiment: &Experiment<'_>, point: &Point) -> bool {
+    has_log_to_check(experiment, point) || point.byzantine() == ByzantineName::Twins
+}
+
 /// Runs a fresh cluster under load, and checks the run if the experiment asks for it.
-pub(super) fn measure(
+fn measure(
     experiment: &Experiment<'_>,
-    point: &Point,
+    (point, run): (&Point, Run),
     (point_run, label): (PointRun, &str),
     live: Option<Arc<Live>>,
     interrupted: &AtomicBool,
@@ -177,8 +230,7 @@ pub(super) fn measure(
     let probe = || if is_elsewhere { 0.0 } else { host::core_round_trip_ns() };
     let before = probe();
     let check = has_log_to_check(experiment, point);
-    let extras = Extras { traced: check || point.byzantine() == ByzantineName::Twins, live };
-    let run = run_of(experiment.spec, point);
+    let extras = Extras { traced: is_traced(experiment, point), live };
     let measured = cluster::measure(point, run, point_run.seed, point.faults(), extras, interrupted, progress);
     let mut measured = measured.map_err(failed)?;
     let round_trip = [before, probe()];
@@ -197,8 +249,8 @@ fn has_log_to_check(experiment: &Experiment<'_>, point: &Point) -> bool {
 }
 
 /// Returns a point's figures with their warnings.
-fn evaluate(job: &mut Job<'_>, examined: &mut Examined) -> Result<PointRecord, RunError> {
-    let Job { experiment, point, point_run, ref mut references, .. } = *job;
+fn evaluate(job: &mut Job<'_>, point: &Point, run: Run, examined: &mut Examined) -> Result<PointRecord, RunError> {
+    let Job { experiment, point_run, ref mut references, .. } = *job;
     let Examined { measured, found, tcp_congestion, round_trip, .. } = examined;
     let mut record = PointRecord::of(experiment.spec.name(), point, point_run.repetition, point_run.seed, measured);
     record.tcp_congestion = tcp_congestion.take();
@@ -215,7 +267,7 @@ fn evaluate(job: &mut Job<'_>, examined: &mut Examined) -> Result<PointRecord, R
     let repetition = Repetition {
         spec: experiment.spec,
         point,
-        run: run_of(experiment.spec, point),
+        run,
         measured,
         record,
         disk: disk.as_ref(),

@@ -100,14 +100,13 @@ impl HostsArgs {
         if !quiet {
             note(&line);
         }
-        specs.iter().filter_map(|spec| all.note_on(spec.run())).for_each(|line| note(&format!("note: {line}")));
         Ok(Some(connected))
     }
 }
 
 /// Returns the run of a point, lengthened if the links between its hosts need that.
 pub(super) fn run_of(spec: &Spec, point: &Point) -> Run {
-    remote::of(point).map_or(spec.run(), |hosts| hosts.fitted(spec.run()))
+    remote::of(point).map_or(spec.run(), |hosts| hosts.fitted(point, spec.run()))
 }
 
 /// Replaces `tcp` in the configs by what the connected hosts allow, the same in all points. Returns whether any had it.

@@ -33,6 +33,8 @@ mod rate_search;
 mod rates;
 mod resume;
 pub mod search;
+mod settling;
+mod shared_load;
 mod sweep;
 pub(crate) mod systems;
 

@@ -5,7 +5,6 @@ use std::io::ErrorKind;
 use quorumbench_config::spec::metrics::Needs;
 use quorumbench_config::spec::{Emulation, Placement, Point, Spec};
 use quorumbench_harness::family;
-use quorumbench_machines::remote;
 use quorumbench_transports::socket;
 
 /// Returns the notes for the manifest and the terminal, a line each.
@@ -20,8 +19,7 @@ pub(crate) fn search_notes(spec: &Spec, candidates: &[Spec]) -> Vec<String> {
 
 fn shared_notes(spec: &Spec) -> impl Iterator<Item = String> {
     let points = spec.points();
-    let lengthened = points.iter().find_map(remote::of).and_then(|hosts| hosts.note_on(spec.run()));
-    let notes = [spec.note(), spec.fallback(), congestion(&points), uncounted(spec), added_delays(&points), lengthened];
+    let notes = [spec.note(), spec.fallback(), congestion(&points), uncounted(spec), added_delays(&points)];
     notes.into_iter().flatten()
 }
 

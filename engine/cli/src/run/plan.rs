@@ -14,9 +14,9 @@ use quorumbench_systems::described_commands;
 use serde_json::{Map, Value as Json};
 
 use super::commands::runner_of;
+use super::ladder::USUAL_RATES;
 use super::order::{first_rounds, lasts};
 use super::rate_search;
-use super::rates::USUAL_RATES;
 
 /// Returns a summary for one screen: the settings that are not the defaults, and where the nodes go. `on_hosts` has the places
 /// of each point, and is empty without `--hosts`.

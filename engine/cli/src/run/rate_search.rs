@@ -2,30 +2,32 @@
 //! started system, which they share.
 //!
 //! A closed loop gives a guess. Probes double or halve it, and then bisect. In real time, the step above the highest sustained rate must
-//! fail twice. If it reached `load.in_flight_limit`, it is tried with a higher one. Where probes are shorter than
+//! fail twice. Each probe goes through the loop that settles a measurement. Where probes are shorter than
 //! 300 ms, a few that overload the cluster correct the highest sustained rate by their throughput.
 //!
 //! A probe lasts a fifth of `run.duration`, but at least 300 ms and 50 round trips. In real time, a shorter `run.duration`
 //! replaces the 300 ms, down to 50 ms. At low rates, the last probes wait
 //! for 20,000 commands, for up to 3 s, or 10 min of virtual time. With a million commands, 20 round trips suffice.
 
+use std::collections::BTreeSet;
 use std::io;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use quorumbench_analysis::compare::statistics::median;
-use quorumbench_config::spec::{Arrival, CurveRates, Point, Run, Spec};
+use quorumbench_config::spec::{Arrival, CurveRates, Point, Room, Run, Spec};
 use quorumbench_config::text::console::note;
 use quorumbench_config::text::thousands;
-use quorumbench_harness::cluster::{self, DriveError, Extras, Measured};
-use quorumbench_harness::diagnosis::doubts::Repetition;
+use quorumbench_harness::cluster::{self, DriveError, Measured};
 use quorumbench_harness::results::searched::{Probe, SearchedCurve};
 use quorumbench_harness::results::{PointRecord, Shortfall};
 use quorumbench_harness::runner::Prober;
+use quorumbench_harness::runner::finished::RunError;
 use quorumbench_systems::{self as systems, SharedClusters};
 
 use super::commands::runner_of;
 use super::ladder::{self, DOUBLE, SATURATING, STEPS, Search};
+use super::settling::{Goal, measure_once, probe};
 
 /// Searches the curve that a point of `spec` stands for. `probing` receives the rate of the current probe, every few milliseconds.
 pub(super) fn search_rates(
@@ -42,6 +44,8 @@ pub(super) fn search_rates(
         probing,
         round_trip: Duration::ZERO,
         probed: Vec::new(),
+        goal: Goal::of_probe(spec),
+        ample: BTreeSet::new(),
     };
     SharedClusters::stop_unless_for(point);
     if let Some(prober) = runner_of(point).prober() {
@@ -65,7 +69,7 @@ pub(super) fn search_rates(
     if let Some(rough) = max_step.filter(|_| rate_search.has_short_windows()) {
         max_step = Some(rate_search.saturate(rough)?);
     }
-    let end = max_step.map(|max_step| rate_search.end_at(max_step + 1)).transpose()?.flatten();
+    let end = max_step.and_then(|max_step| rate_search.end_at(max_step + 1));
     let probes = rate_search.probed.iter().map(|probed| probed.probe).collect();
     Ok(SearchedCurve { axes: point.axes(), probes, highest_rate: max_step.map(ladder::rate), end })
 }
@@ -93,14 +97,15 @@ struct RateSearch<'a> {
     /// The response time of an idle cluster.
     round_trip: Duration,
     probed: Vec<Probed>,
+    goal: Goal,
+    /// The limits of the load generator of which more has not helped an overloaded probe in real time.
+    ample: BTreeSet<Room>,
 }
 
 #[derive(Clone, Copy)]
 struct Probed {
     step: i32,
     probe: Probe,
-    /// True if commands may have waited for `load.in_flight_limit`.
-    was_full: bool,
 }
 
 impl RateSearch<'_> {
@@ -151,13 +156,13 @@ impl RateSearch<'_> {
                     note(&format!("note: the probe at {}/s failed: {error}", thousands(rate)));
                 }
                 let probe = Probe { rate, window_ns: 0, shortfall: Some(Shortfall::Cluster) };
-                self.probed.push(Probed { step, probe, was_full: false });
+                self.probed.push(Probed { step, probe });
                 return Ok(false);
             }
             result => result?,
         };
         let probe = Probe { rate, window_ns: result.window_ns, shortfall: result.shortfall() };
-        self.probed.push(Probed { step, probe, was_full: result.late + result.errors > 0 });
+        self.probed.push(Probed { step, probe });
         Ok(probe.shortfall.is_none() && self.is_affordable(&result))
     }
 
@@ -179,7 +184,7 @@ impl RateSearch<'_> {
                 result => result?,
             };
             let probe = Probe { rate, window_ns: result.window_ns, shortfall: result.shortfall() };
-            self.probed.push(Probed { step, probe, was_full: result.late + result.errors > 0 });
+            self.probed.push(Probed { step, probe });
             throughputs.push(result.completed_per_s);
             // A cluster that collapses under overload keeps the highest rate that it sustained.
             max_step = ladder::step(median(&throughputs)).max(rough);
@@ -194,33 +199,12 @@ impl RateSearch<'_> {
         self.probed.iter().any(|probed| probed.step < step && probed.probe.shortfall.is_none())
     }
 
-    /// Returns the lowest probe that failed at a step or above. If it reached `load.in_flight_limit`, another with a higher limit shows whether
-    /// that was the cause.
-    fn end_at(&mut self, step: i32) -> Result<Option<Probe>, DriveError> {
+    /// Returns the lowest probe that failed at a step or above.
+    fn end_at(&self, step: i32) -> Option<Probe> {
         // In virtual time, a search also ends at a rate that holds, if the next would take too long to compute.
         let is_end = |probed: &Probed| probed.step == step || probed.step > step && !self.point.is_virtual();
         let failed = self.probed.iter().rev().filter(|probed| is_end(probed) && probed.probe.shortfall.is_some());
-        let Some(&Probed { probe, was_full, .. }) = failed.min_by_key(|probed| probed.step) else {
-            return Ok(None);
-        };
-        if !was_full || probe.shortfall != Some(Shortfall::Cluster) {
-            return Ok(Some(probe));
-        }
-        let mut point = self.point_at(probe.rate)?;
-        let limit = point.load.in_flight_limit;
-        point.load.in_flight_limit = (2 * limit).max(MIN_RAISED_LIMIT);
-        if point.has_auto_window {
-            // A window of the program's choice has room only for the limit as it was.
-            point.batch.window *= 2;
-        }
-        let mut try_raised = || {
-            let result = self.open_loop(&point, Duration::from_nanos(probe.window_ns))?;
-            // In real time, a rate may also hold by luck.
-            let used_room = result.is_virtual() || probe.rate * result.service_ns.mean / 1e9 > limit as f64 / 2.0;
-            Ok(result.shortfall().or(used_room.then_some(Shortfall::InFlightLimit)).or(probe.shortfall))
-        };
-        let shortfall = if point.is_virtual() { try_raised()? } else { confirmed_shortfall(try_raised)? };
-        Ok(Some(Probe { shortfall, ..probe }))
+        failed.min_by_key(|probed| probed.step).map(|probed| probed.probe)
     }
 
     /// Returns the curve's point as a config with this rate has it, since the program's choices may depend on the rate.
@@ -236,15 +220,23 @@ impl RateSearch<'_> {
     }
 
     fn open_loop(&mut self, point: &Point, length: Duration) -> Result<PointRecord, DriveError> {
-        let measured = &self.measure(point, warmup(point, self.run, length), length)?;
-        Ok(Repetition::of_probe(self.spec, point, self.run, measured).with_warnings(Vec::new()))
+        let run = Run { warmup: warmup(point, self.run, length), duration: length, ..self.run };
+        let Self { spec, goal, interrupted, probing, ample, .. } = self;
+        let settled =
+            probe(spec, goal, (point, run), ample.clone(), interrupted, &mut || probing(point.load.arrival.rate()));
+        let settled = settled.map_err(|error| match error {
+            RunError::Drive { source, .. } => source,
+            _ => DriveError::Interrupted,
+        })?;
+        if !point.is_virtual() {
+            self.ample.extend(settled.instrument.ample);
+        }
+        Ok(settled.record)
     }
 
     fn measure(&mut self, point: &Point, warmup: Duration, duration: Duration) -> Result<Measured, DriveError> {
-        let run = Run { warmup, duration, ..self.run };
-        let progress = &mut |_| (self.probing)(point.load.arrival.rate());
-        let mut measured = cluster::measure(point, run, run.seed, &[], Extras::default(), self.interrupted, progress)?;
-        measured.failure.take().map_or(Ok(measured), Err)
+        let progress = &mut || (self.probing)(point.load.arrival.rate());
+        measure_once(point, Run { warmup, duration, ..self.run }, self.interrupted, progress)
     }
 
     /// Returns the length of a probe, in which a queue must outgrow both chance and the commands that are on their way.
@@ -274,23 +266,6 @@ impl RateSearch<'_> {
     }
 }
 
-/// Returns the shortfall of a `probe` with a raised `load.in_flight_limit`, and blames that limit only if most further probes agree.
-///
-/// Near the highest sustained rate, one short window can hold with a long queue by chance. The curve would then end as a lower bound.
-fn confirmed_shortfall(
-    mut probe: impl FnMut() -> Result<Option<Shortfall>, DriveError>,
-) -> Result<Option<Shortfall>, DriveError> {
-    let first = probe()?;
-    if first != Some(Shortfall::InFlightLimit) {
-        return Ok(first);
-    }
-    let mut agreeing = 0;
-    for _ in 0..CONFIRMING_PROBES {
-        agreeing += usize::from(probe()? == first);
-    }
-    Ok(if 2 * agreeing > CONFIRMING_PROBES { first } else { Some(Shortfall::Cluster) })
-}
-
 fn usual_length(point: &Point, run: Run) -> Duration {
     match () {
         // A duration that only limits the wait for answers is no measure.
@@ -308,7 +283,6 @@ fn warmup(point: &Point, run: Run, length: Duration) -> Duration {
 const USUAL_PROBES: u32 = 8;
 const MIN_SATURATING_PROBES: usize = 3;
 const MAX_SATURATING_PROBES: usize = 8;
-const CONFIRMING_PROBES: usize = 3;
 const IDLE_RATE: f64 = 100.0;
 const IDLE_COMMANDS: u64 = 5;
 /// Batches that the closed loop has in flight, and the most bytes in them.
@@ -330,7 +304,6 @@ const MAX_REAL_WAIT: Duration = Duration::from_secs(3);
 const MAX_VIRTUAL_WAIT: Duration = Duration::from_secs(600);
 /// Commands that leave nothing to chance, apart from stalls.
 const MANY_COMMANDS: f64 = 1e6;
-const MIN_RAISED_LIMIT: usize = 1 << 16;
 /// The work of computing a command, as a share of that for a slot.
 const COMMAND_WORK: f64 = 1.0 / 32.0;
 /// A point in virtual time may exceed one of these, but not both.
@@ -338,22 +311,3 @@ const MAX_SLOTS: f64 = 2e7;
 const MAX_SLOTS_PER_S: f64 = 2e6;
 /// The end of a curve whose commands take no time, so that higher rates would show nothing new.
 const MAX_TIMELESS_RATE: f64 = 20_000.0;
-
-#[cfg(test)]
-mod tests {
-    use super::Shortfall::{Cluster, InFlightLimit};
-    use super::confirmed_shortfall;
-
-    #[test]
-    fn one_lucky_probe_does_not_blame_the_in_flight_limit() {
-        for (probes, expected) in [
-            (&[Cluster][..], Cluster),
-            (&[InFlightLimit, Cluster, InFlightLimit, Cluster], Cluster),
-            (&[InFlightLimit, Cluster, InFlightLimit, InFlightLimit], InFlightLimit),
-        ] {
-            let mut left = probes.iter().copied();
-            let shortfall = confirmed_shortfall(|| Ok(Some(left.next().expect("no needless probe"))));
-            assert_eq!(shortfall.expect("no probe fails"), Some(expected), "{probes:?}");
-        }
-    }
-}

@@ -18,7 +18,7 @@ use std::sync::atomic::AtomicBool;
 
 use quorumbench_analysis::gaps::{Gap, Wanted};
 use quorumbench_config::spec::metrics::Metric;
-use quorumbench_config::spec::{CurveRates, Point, Run, Spec};
+use quorumbench_config::spec::{CurveRates, Point, Spec};
 use quorumbench_config::text::three_digits;
 use quorumbench_harness::cluster::DriveError;
 use quorumbench_harness::results::Shortfall;
@@ -30,9 +30,6 @@ use super::ahead::{Ahead, threads_for};
 use super::ladder::{self, SATURATING};
 use super::rate_search::{self, search_rates};
 use crate::progress::SearchProgress;
-
-/// Usual number of rates of a curve.
-pub(super) const USUAL_RATES: u32 = 10;
 
 /// Searches the curves among `points`, which are those of `spec` with a folder for their logs. Returns the config with the rates
 /// of each curve. Those near its highest sustained rate are at the distances `around` it, or else at the usual ones.
@@ -93,7 +90,7 @@ fn search_all(
             let searched =
                 if is_virtual { ahead.take(at, interrupted, probing) } else { compute(at, interrupted, probing) };
             let (text, curve) = match searched {
-                Ok(curve) => (finding(&curve, spec.run()), curve),
+                Ok(curve) => (finding(&curve), curve),
                 Err(DriveError::Interrupted) => return Err(RunError::Interrupted),
                 Err(error) => {
                     (format!("failed: {error}"), SearchedCurve { axes: point.axes(), ..SearchedCurve::default() })
@@ -126,17 +123,11 @@ fn with_rates(spec: &Spec, rates: &CurveRates) -> Result<Spec, RunError> {
     rate_search::with_rates(spec, rates).map_err(|error| RunError::of_point("", error))
 }
 
-fn finding(curve: &SearchedCurve, run: Run) -> String {
+fn finding(curve: &SearchedCurve) -> String {
     let probes = curve.probes.len();
     let Some(highest_rate) = curve.highest_rate else { return format!("no rate was sustained in {probes} probes") };
     let about = if curve.end.and_then(|end| end.shortfall) == Some(Shortfall::Cluster) { "about" } else { "at least" };
-    let advice = match curve.end {
-        None => "; no bottleneck was reached: add costs, or shorten run.duration",
-        Some(_) if highest_rate * run.duration.as_secs_f64() < 10.0 * MIN_COMMANDS => {
-            "; raise run.duration for so low a rate"
-        }
-        Some(_) => "",
-    };
+    let advice = if curve.end.is_none() { "; no bottleneck was reached: add costs" } else { "" };
     let unit = Metric::known("throughput").title_in(&json!({"axes": curve.axes}));
     format!("{about} {} {unit}, in {probes} probes{advice}", three_digits(highest_rate))
 }

@@ -1,6 +1,7 @@
 //! An open run: it searches its curves, measures and stores its points, and records how it ended.
 
 use std::collections::BTreeSet;
+use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -19,7 +20,7 @@ use quorumbench_harness::cluster::Phase;
 use quorumbench_harness::results::searched::SEARCHED;
 use quorumbench_harness::results::{Ending, RunDir, StoredRun};
 use quorumbench_harness::runner::finished::{Finished, RunError};
-use quorumbench_harness::runner::job::{Experiment, Job, PointRun, WantedTrials};
+use quorumbench_harness::runner::job::{Experiment, Job, PointRun, Threshold, WantedTrials};
 use quorumbench_harness::runner::references::References;
 use quorumbench_machines::host::doctor::Watch;
 use quorumbench_machines::remote::{self, Hosts};
@@ -27,10 +28,11 @@ use quorumbench_systems::{self as systems, SharedClusters};
 use serde_json::{Value as Json, json};
 
 use super::ahead::{Ahead, threads_for};
-use super::commands::{self, Examined};
+use super::commands::{self, Examined, Task};
 use super::hosts::run_of;
 use super::order::{RunOrder, first_rounds, lasts, rounds_in};
 use super::rates;
+use super::settling::Settled;
 use crate::progress::{Observer, Planned, SearchProgress};
 
 /// Open run, with the points that are left to measure. [`search_rates`](Self::search_rates) it, and then [`run`](Self::run) it.
@@ -51,6 +53,21 @@ pub(super) struct Sweep<'a> {
     pub(super) to_prove: Vec<Limit>,
     /// Set while the probes and points of a searched curve may share the cluster of a started system.
     pub(super) shared_clusters: Option<SharedClusters>,
+}
+
+/// The round that is being measured.
+struct Round {
+    number: Option<usize>,
+    began: Instant,
+}
+
+/// Passes the phases of a simulation on to the thread that shows them.
+struct PhaseObserver<'a>(&'a mut dyn FnMut(Phase));
+
+impl Observer for PhaseObserver<'_> {
+    fn phase(&mut self, phase: Phase) {
+        (self.0)(phase);
+    }
 }
 
 impl Sweep<'_> {
@@ -104,7 +121,10 @@ impl Sweep<'_> {
             self.add_rates(limits, interrupted, observer)?;
         }
         match self.spec.stopping_rule() {
-            Some(rule) => self.add_rounds(rule, interrupted, observer),
+            Some(rule) => {
+                self.add_seeds(rule, interrupted, observer)?;
+                self.add_rounds(rule, interrupted, observer)
+            }
             None => Ok(()),
         }
     }
@@ -143,6 +163,38 @@ impl Sweep<'_> {
         Ok(self.dir.progress(self.finished.count())?)
     }
 
+    /// Adds rounds while a simulated point with faults has met the SLO with each seed so far. Another seed may draw a longer election.
+    fn add_seeds(
+        &mut self,
+        rule: StoppingRule,
+        interrupted: &AtomicBool,
+        observer: &mut dyn Observer,
+    ) -> Result<(), RunError> {
+        let (order, points) = (RunOrder::of(&self.spec, self.dir.manifest()), self.spec.points());
+        let is_drawn = |point: &Point| point.is_virtual() && !point.faults().is_empty();
+        let is_searched = self.dir.manifest().get(SEARCHED).is_some();
+        while !self.to_prove.is_empty() && !is_searched && self.finished.failure.is_none() {
+            let lines = self.finished.lines();
+            let rounds = rounds_in(&lines);
+            let mut open: BTreeSet<usize> = (0..points.len()).filter(|&index| is_drawn(&points[index])).collect();
+            for (line, point_run) in lines.iter().zip(order.matching(&order.plan(0..rounds), &lines)) {
+                let misses = |limit: &Limit| limit.metric.limited_value(line).is_some_and(|it| !limit.admits(it));
+                if let Some(point_run) = point_run.filter(|_| self.to_prove.iter().any(misses)) {
+                    open.remove(&point_run.point);
+                }
+            }
+            if open.is_empty() || !(MIN_ROUNDS..PROVING_SEEDS).contains(&rounds) || self.began.elapsed() >= rule.budget
+            {
+                break;
+            }
+            // All points get these seeds, since ratios compare them seed by seed.
+            self.plan = order.plan(rounds..rounds + MIN_ROUNDS);
+            self.count_plan();
+            self.measure(interrupted, observer)?;
+        }
+        Ok(())
+    }
+
     /// Adds rounds for the points whose ratios are not yet known well enough, and for the uncertain rates of curves. Only the width of an interval counts: a run that
     /// stopped as soon as one excluded 1 would call equal candidates different in a third of all cases.
     fn add_rounds(
@@ -153,6 +205,10 @@ impl Sweep<'_> {
     ) -> Result<(), RunError> {
         let is_searched = self.dir.manifest().get(SEARCHED).is_some();
         let mut round_time = Duration::ZERO;
+        // A run whose budget has ended its first rounds gets no further one.
+        if rounds_in(&self.finished.lines()) < first_rounds(&self.spec, is_searched) {
+            return Ok(());
+        }
         // More rounds do not mend a point that fails.
         while self.finished.failure.is_none() {
             // The last rounds may have sustained a rate that was meant to overload the cluster.
@@ -188,7 +244,7 @@ impl Sweep<'_> {
             for round in further.take(if is_watched { MAX_UNWATCHED_ROUNDS } else { usize::MAX }) {
                 if interrupted.load(Ordering::Relaxed) {
                     return Err(RunError::Interrupted);
-                } else if round >= MIN_ROUNDS && self.began.elapsed() + round_time >= rule.budget {
+                } else if self.began.elapsed() + round_time >= rule.budget {
                     return Ok(());
                 }
                 let began = Instant::now();
@@ -226,18 +282,31 @@ impl Sweep<'_> {
         let experiment = Experiment { command_line: Vec::new(), ..self.experiment };
         let labels: Vec<String> = points.iter().map(|point| self.spec.label(point)).collect();
         let is_virtual = |point_run: &PointRun| commands::is_virtual(&points[point_run.point]);
-        let mut begun = 0;
+        let thresholds = self.thresholds();
+        let (mut begun, mut round) = (0, Round { number: None, began: Instant::now() });
         // Nothing is simulated while a point in real time is measured.
         for stretch in plan.chunk_by(|one, next| is_virtual(one) == is_virtual(next)) {
             let of_stretch = stretch.iter().map(|point_run| &points[point_run.point]);
             let threads = is_virtual(&stretch[0]).then(|| threads_for(of_stretch, run)).filter(|&threads| threads > 1);
             let compute = |at: usize, stop: &AtomicBool, progress: &mut dyn FnMut(Phase)| {
                 let (point_run, index) = (stretch[at], stretch[at].point);
-                commands::measure(&experiment, &points[index], (point_run, &labels[index]), None, stop, progress)
+                let task = Task {
+                    experiment: &experiment,
+                    point: &points[index],
+                    point_run,
+                    label: &labels[index],
+                    to_prove: &thresholds,
+                };
+                task.measure(None, stop, &mut PhaseObserver(progress))
             };
-            Ahead::scope(stretch.len(), threads.unwrap_or(0), &compute, |ahead| {
+            let flow = Ahead::scope(stretch.len(), threads.unwrap_or(0), &compute, |ahead| {
                 for (at, &point_run) in stretch.iter().enumerate() {
                     let (point, label) = (&points[point_run.point], &labels[point_run.point]);
+                    if self.is_out_of_time(point_run.repetition, &mut round) {
+                        self.finished.planned -= total - begun;
+                        self.dir.note("planned_points", json!(self.finished.planned));
+                        return Ok(ControlFlow::Break(()));
+                    }
                     begun += 1;
                     if self.finished.gives_up(label, point_run.repetition) {
                         continue;
@@ -250,10 +319,27 @@ impl Sweep<'_> {
                         return Err(RunError::Interrupted);
                     }
                 }
-                Ok(())
+                Ok(ControlFlow::Continue(()))
             })?;
+            if flow.is_break() {
+                break;
+            }
         }
         Ok(())
+    }
+
+    /// Notes the round of the next point. Returns true if that begins a further round, for which `run.budget` has no time.
+    fn is_out_of_time(&self, repetition: usize, round: &mut Round) -> bool {
+        let Some(last) = round.number.replace(repetition) else { return false };
+        if last == repetition {
+            return false;
+        }
+        let took = std::mem::replace(&mut round.began, Instant::now()).elapsed();
+        self.spec.stopping_rule().is_some_and(|rule| self.began.elapsed() + took >= rule.budget)
+    }
+
+    fn thresholds(&self) -> Vec<Threshold> {
+        self.to_prove.iter().map(|limit| Threshold { metric: limit.metric, value: limit.value }).collect()
     }
 
     fn points(&self) -> Vec<Point> {
@@ -265,10 +351,11 @@ impl Sweep<'_> {
         &mut self,
         point: &Point,
         (point_run, label): (PointRun, &str),
-        simulated: Option<Result<Examined, RunError>>,
+        simulated: Option<Result<Settled<Examined>, RunError>>,
         interrupted: &AtomicBool,
         observer: &mut dyn Observer,
     ) -> Result<(), RunError> {
+        let thresholds = self.thresholds();
         let Self { experiment, dir, finished, references, to_prove, .. } = self;
         let wanted: &WantedTrials<'_> = &|line| wanted_trials(to_prove, line);
         let wanted_trials = (!to_prove.is_empty()).then_some(wanted);
@@ -283,6 +370,7 @@ impl Sweep<'_> {
             finished,
             references,
             wanted_trials,
+            to_prove: &thresholds,
         };
         let stored = match simulated {
             Some(simulated) => simulated.and_then(|examined| commands::store(job, examined)),
@@ -384,6 +472,8 @@ const BASELINE_ROUNDS: usize = 3;
 const RATE_ROUNDS: u32 = 10;
 /// Most rounds of measured curves between two looks at their rates.
 const MAX_UNWATCHED_ROUNDS: usize = 15;
+/// The seeds that must all meet an SLO. Then at least 95 % of all seeds do, at 95 % confidence.
+const PROVING_SEEDS: usize = 60;
 /// Most times that rates are added. Five narrow a whole decade to a step.
 const MAX_NARROWINGS: usize = 8;
 /// The same for max throughputs in real time, which move from one measurement to the next.

@@ -6,6 +6,7 @@ use std::time::Duration;
 use quorumbench_analysis::conditions::Conditions;
 use quorumbench_analysis::limits::check_needs;
 use quorumbench_analysis::lists::grouped;
+use quorumbench_config::spec::keys::{BUDGET, DURATION};
 use quorumbench_config::spec::keys::{CLIENTS, COMMANDS, RATE, WINDOW};
 use quorumbench_config::spec::metrics::{Metric, RESULT_KINDS, ResultKind, Scale, TradeOff, less};
 use quorumbench_config::spec::{
@@ -254,8 +255,16 @@ impl Space {
                 sets.extend([format!("load.arrival={name}"), format!("load.rate={rate}")]);
             }
         }
-        if trial.seconds > 0.0 {
-            let run = self.spec.run();
+        let run = self.spec.run();
+        if self.point().is_auto(&DURATION) && trial.seconds >= run.duration.as_secs_f64() {
+            // A search has many runs, and confirms its choice with several of them.
+            let is_confirming = trial.phase == SearchPhase::Confirming;
+            let precision = self.spec.settling_rule().precision * if is_confirming { 1.0 } else { 4.0 };
+            sets.push(format!("run.precision={}", precision.min(0.5)));
+            if self.spec.values(&BUDGET) == [Value::Auto] {
+                sets.push("run.budget=10s".into());
+            }
+        } else if trial.seconds > 0.0 {
             let length = |seconds: f64| duration_text(Duration::from_nanos((seconds * 1e9) as u64));
             // The warm-up gets shorter in the same proportion as the run.
             let warmup = run.warmup.as_secs_f64() * trial.seconds / run.duration.as_secs_f64();

@@ -41,7 +41,7 @@
 //! let points = spec.points();
 //! assert_eq!(points.len(), 6);
 //! assert_eq!(points[1].load.arrival, Arrival::Poisson { rate: 100_000.0 });
-//! assert_eq!(points[2].axes()["outstanding"], 1024);
+//! assert!(!points[2].load.arrival.is_open());
 //! assert!(!points[2].axes().contains_key("rate"));
 //! assert_eq!(points[5].batch.commands, 256);
 //!
@@ -69,12 +69,13 @@ pub use derived::auto_repetitions::{StoppingRule, is_of_repetitions, without_rep
 pub use derived::congestion::quic_congestion_name;
 pub use derived::estimate::protocols_with_trials;
 pub use derived::estimate::{TRIALS_OF_FAMILIES, Trials};
+pub use derived::room::{MAX_CONNECTIONS, Room};
 pub use derived::settling::SETTLING_TIMES;
 pub use derived::snapshots::{MIN_AUTO_SNAPSHOT_BYTES, MIN_AUTO_SNAPSHOT_SLOTS};
 pub use derived::window::PARTIAL_BATCHES;
 pub use faults::fault_values;
 pub use faults::fewest_voters;
-pub use keys::key::{Key, MAX_ROUNDS, MIN_ROUNDS};
+pub use keys::key::{Key, MAX_ROUNDS, MIN_ROUNDS, Subject};
 pub use keys::own_keys::kind_of;
 use keys::point_keys;
 pub use keys::schema::config_schema;
@@ -171,15 +172,34 @@ impl Spec {
         &self.name
     }
 
-    /// Warm-up, duration, repetitions and seed of each point's runs. With `auto`, the repetitions are the fewest that a run takes.
-    /// The warm-up and the duration are raised to several round trips of the config's links.
+    /// Warm-up, duration, repetitions and seed of each point's runs. With `auto`, these are the values that a run starts with.
     pub fn run(&self) -> Run {
         self.run
     }
 
     /// Returns the rule that ends the run; `None` if the config sets a number of repetitions.
     pub fn stopping_rule(&self) -> Option<StoppingRule> {
-        StoppingRule::of([&keys::REPETITIONS, &keys::PRECISION, &keys::BUDGET].map(|key| &self.values(key)[0]))
+        (self.values(&keys::REPETITIONS) == [Value::Auto]).then(|| self.settling_rule())
+    }
+
+    /// Returns `run.precision` and `run.budget`.
+    pub fn settling_rule(&self) -> StoppingRule {
+        let budget: Option<std::time::Duration> = self.values(&keys::BUDGET)[0].get();
+        StoppingRule {
+            precision: self.values(&keys::PRECISION)[0].get(),
+            budget: budget.unwrap_or_else(|| derived::auto_repetitions::auto_budget(&self.points, self.run)),
+        }
+    }
+
+    /// Returns each point's share of `run.budget`. A curve whose rates are still to be found counts as `rates` points.
+    pub fn budget_per_point(&self, rates: u32) -> std::time::Duration {
+        let points: u32 = self.points.iter().map(|point| if point.has_auto_rate() { rates } else { 1 }).sum();
+        self.settling_rule().budget / points.max(1)
+    }
+
+    /// Returns the metrics that the config's question names.
+    pub fn metrics(&self) -> &[metrics::Metric] {
+        &self.question.metrics
     }
 
     /// All combinations, no two alike, in the table's order with later keys varying fastest.

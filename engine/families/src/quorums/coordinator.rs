@@ -125,6 +125,10 @@ impl Coordinator {
 }
 
 impl Coordination for Coordinator {
+    fn is_working_on(&self, client: NodeId, sequence: u64) -> bool {
+        self.unanswered.contains(&(client.0, sequence))
+    }
+
     fn on_write(&mut self, store: &mut Store, now: Nanos, head: &BatchHead, body: &Payload) {
         if !self.unanswered.insert((head.client, head.sequence)) {
             return;

@@ -84,7 +84,7 @@ table! {
         /// true if an empty replica joins in the end
         NEWCOMER = axis("newcomer", Kind::Switch, "false").only(WITH_RECONCILIATION);
         /// trials of each point, each with randomness of its own
-        REPLICATION_TRIALS = key("trials", count(1, 100_000), "20").known_as("replication_trials")
+        REPLICATION_TRIALS = key("trials", count(1, 100_000), "20").instrument().known_as("replication_trials")
             .only(WITH_RECONCILIATION);
     }
 }

@@ -43,11 +43,11 @@ table! {
         /// participants of a transfer that only read an account, and so leave at their vote
         READ_ONLY = axis("read_only", count(0, Members::MAX as u64 - 1), "0").given()
             .only(when(&WORK, Name(Work::Before.name())).within(&WITH_CROSSING));
-        /// time from its start after which a coordinator stops waiting for votes
-        VOTE_TIMEOUT = axis("vote_timeout", duration(Duration::from_millis(1), MINUTE), "250ms")
+        /// time from its start after which a coordinator stops waiting for votes; auto for four times the slowest vote of an idle cluster, and at least 250 ms
+        VOTE_TIMEOUT = axis("vote_timeout", duration(Duration::from_millis(1), MINUTE), "250ms").auto_by_default()
             .when(&SCHEME, Names(|name| is_among(name, &[Scheme::TwoPhase, Scheme::ThreePhase, Scheme::Tcc])));
-        /// age at which any client completes an undecided transaction; clients look four times as often
-        RECHECK = axis("recheck", duration(Duration::from_millis(1), MINUTE), "500ms")
+        /// age at which any client completes an undecided transaction; clients look four times as often; auto for four times the slowest transaction of an idle cluster, and at least 500 ms
+        RECHECK = axis("recheck", duration(Duration::from_millis(1), MINUTE), "500ms").auto_by_default()
             .only(WITH_RECOVERY);
         /// pause after a failed call, or a user's mean pause after a conflict; it doubles, a user's 5 times at most
         RETRY = axis("retry", duration(Duration::from_micros(1), MINUTE), "1ms")

@@ -43,8 +43,13 @@ pub(super) struct CallSettings {
 }
 
 impl Transactions {
-    /// Reads the settings of a point.
+    /// Returns the settings of a point. Timers that its config leaves open follow the times of an idle cluster.
     pub fn of(point: &Point) -> Self {
+        super::timing::Transfer::of(point).settings
+    }
+
+    /// Reads the settings of a point, with the least value of each timer that is `auto`.
+    pub(super) fn read(point: &Point) -> Self {
         Self {
             rules: Rules {
                 scheme: point.get(&keys::SCHEME),

@@ -189,7 +189,7 @@ impl<'a> Mix<'a> {
     /// An outage of length D loses the notifications that its participant would receive in `D - resend - P`, where P is
     /// the total backoff time.
     fn lost_in_outages(&self) -> Option<f64> {
-        let lost = |&Fault { at, kind, target, lasts }: &Fault| {
+        let lost = |&Fault { at, kind, target, lasts, .. }: &Fault| {
             let Target::Id(replica) = target else { return None };
             let is_away = matches!(kind, FaultKind::Pause | FaultKind::Partition);
             let is_alone = self.point.copies() == 1 && self.point.groups_of(NodeId(replica)).len() == 1;

@@ -5,8 +5,11 @@ use std::time::Duration;
 use quorumbench_config::spec::Point;
 use quorumbench_protocols::commit::{Costs, Decider, Scheme};
 
-use super::keys::READ_ONLY;
+use super::keys::{READ_ONLY, RECHECK, VOTE_TIMEOUT};
 use super::settings::{CallSettings, Transactions};
+
+/// The multiple of an idle cluster's time after which a timer that is `auto` expires.
+const TIMER_MARGIN: u32 = 4;
 
 /// The times from a coordinator to an idle participant and back.
 #[derive(Clone, Copy, Default)]
@@ -65,25 +68,34 @@ impl Trips {
             .then_some(Self { question, round: question + sync + replication })
     }
 
-    /// Returns the times on the links alone, to the nearest replica.
+    /// Returns the times on the links and disks alone: of a question to the nearest replica, and of the slowest commit.
     pub(super) fn on_links(point: &Point) -> Self {
         let first = point.replica_nodes();
         let clients = (first..first + point.client_places()).filter(|_| point.has_links());
         let nearest =
             clients.flat_map(|client| (0..first).map(move |replica| point.round_trip(client, replica, 0))).min();
-        Self { question: nearest.unwrap_or_default(), round: nearest.unwrap_or_default() }
+        let round = point.commit_round_trip(&|_, _| Duration::ZERO) + point.cost.sync;
+        Self { question: nearest.unwrap_or_default(), round }
     }
 }
 
 impl<'a> Transfer<'a> {
     pub(super) fn of(point: &'a Point) -> Self {
-        let settings = Transactions::of(point);
+        let settings = Transactions::read(point);
         let calls = CallSettings::of(point);
         let participants = if settings.cross > 0.0 { u32::from(settings.participants) } else { 1 };
         let mut costs = settings.rules.costs(calls.sequencing, participants);
         // A branch that only reads is not told the outcome (XA, section 2.3.2).
         costs.records -= point.get::<u32>(&READ_ONLY);
-        Self { point, settings, calls, participants, costs }
+        let mut transfer = Self { point, settings, calls, participants, costs };
+        let Timing { voted, settled, .. } = transfer.slowest();
+        if point.is_auto(&VOTE_TIMEOUT) {
+            transfer.settings.vote_timeout = settings.vote_timeout.max(TIMER_MARGIN * voted);
+        }
+        if point.is_auto(&RECHECK) {
+            transfer.settings.recheck = settings.recheck.max(TIMER_MARGIN * settled);
+        }
+        transfer
     }
 
     /// Returns the way of a transfer that commits.

@@ -92,7 +92,7 @@ table! {
         INTERVAL = axis("interval", duration(Duration::from_micros(1), HOUR), "1s")
             .when(&STYLE, Names(|name| !is_eager(name)));
         /// epidemics of each point, each with randomness of its own; an SLO on a share adds more
-        TRIALS = key("trials", count(1, 1_000_000), "100").given().when(&STREAM, Switch(false));
+        TRIALS = key("trials", count(1, 1_000_000), "100").given().instrument().when(&STREAM, Switch(false));
         /// bytes of the update
         GOSSIP_PAYLOAD = axis("payload", size(0, BATCH_BYTES), "64B").given().known_as("gossip_payload")
             .only(WITH_GOSSIP);

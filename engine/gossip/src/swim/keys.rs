@@ -37,9 +37,9 @@ table! {
         SLOW_BY = axis("slow_by", duration(Duration::from_micros(1), HOUR), "1s").given()
             .when(&SLOW_NODES, AboveDefault);
         /// periods of a trial before the crash or the network partition
-        PERIODS_BEFORE = axis("periods_before", count(0, 100_000), "5").given().only(WITH_SWIM);
+        PERIODS_BEFORE = axis("periods_before", count(0, 100_000), "5").given().instrument().only(WITH_SWIM);
         /// periods of a trial after the crash or the start of the network partition
-        PERIODS_AFTER = axis("periods_after", count(2, 100_000), "45").given().only(WITH_SWIM);
+        PERIODS_AFTER = axis("periods_after", count(2, 100_000), "45").given().instrument().only(WITH_SWIM);
         /// wait for an ack before indirect pings follow; 0s for a third of the period
         PROBE_TIMEOUT = axis("probe_timeout", duration(Duration::ZERO, HOUR), "0s").only(WITH_SWIM);
         /// the growth of suspicion, retransmit and sync_interval with the number of nodes
@@ -70,7 +70,7 @@ table! {
         NEWCOMERS_AFTER = axis("newcomers_after", count(0, 100_000), "0").given().known_as("swim_newcomers_after")
             .when(&NEWCOMERS, AboveDefault);
         /// trials of each point, each with new nodes and randomness of its own
-        SWIM_TRIALS = key("trials", count(1, 100_000), "20").given().known_as("swim_trials").only(WITH_SWIM);
+        SWIM_TRIALS = key("trials", count(1, 100_000), "20").given().instrument().known_as("swim_trials").only(WITH_SWIM);
     }
 }
 

@@ -69,6 +69,8 @@ pub struct Measured {
     pub faults: Vec<FaultReport>,
     /// Number of cores that the threads shared.
     pub cores: usize,
+    /// Length of the warm-up.
+    pub warmup_ns: u64,
     /// Length of the window.
     pub window_ns: u64,
     /// Time when the window closed; in virtual time, when it was simulated.
@@ -104,6 +106,8 @@ pub struct Measured {
     pub counts: Vec<quorumbench_node::replica::node::Counts>,
     /// The elections that replicas won in the window, in all groups, since their last restart.
     pub elections: u64,
+    /// The events of a simulation, which measure its work on any machine; 0 in real time.
+    pub simulated_events: u64,
     pub(crate) peer_traffic: PeerTraffic,
     /// `None` unless the point's protocol is a system.
     pub system: Option<SystemReport>,
@@ -204,6 +208,7 @@ impl Measured {
             faults: fault_reports.unwrap_or_default(),
             // Each node has a virtual core of its own.
             cores: usize::MAX,
+            warmup_ns: control.begun().map_or(0, |begun| window.from.saturating_since(begun.load_from)),
             window_ns: window.length_ns(),
             window_closed: SystemTime::now(),
             slots: report.slots(point),
@@ -217,6 +222,7 @@ impl Measured {
             longest_wait: downtime.longest_wait(report.longest_wait_ns),
             counts: report.nodes.iter().map(|node| node.counts.clone()).collect(),
             elections: report.elections(),
+            simulated_events: report.simulated_events,
             peer_traffic: report
                 .nodes
                 .iter()

@@ -109,6 +109,8 @@ pub fn measure(
     progress: &mut dyn FnMut(Phase),
 ) -> Result<Measured, DriveError> {
     check_runnable(point, faults)?;
+    // A check compares whole values.
+    let point = &point.with_whole_values_if(traced);
     let record = RecordOptions {
         trace: traced,
         // The operator of a running cluster may bring faults about.

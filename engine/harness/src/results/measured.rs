@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use quorumbench_config::spec::keys::{CLIENT_LOSS, CONGESTION, GROUPS, OUTSTANDING, PRELOAD};
+use quorumbench_config::spec::keys::{CLIENT_LOSS, CLIENTS, CONGESTION, GROUPS, IN_FLIGHT_LIMIT, OUTSTANDING, PRELOAD};
 use quorumbench_config::spec::{Emulation, FaultKind, Mover, Point, PreloadName, Value, quic_congestion_name};
 use quorumbench_machines::host::disk::Disk;
 use quorumbench_machines::remote::{HostsReport, UNLISTED};
@@ -42,6 +42,7 @@ impl PointRecord {
             shed: measured.shed(point),
             late: tally.late,
             resent: tally.resent,
+            warmup_ns: measured.warmup_ns,
             window_ns: measured.window_ns,
             response_ns: times(&recording.response),
             service_ns: times(&recording.service),
@@ -151,6 +152,10 @@ fn chosen(point: &Point, measured: &Measured) -> Map<String, Json> {
     let mut chosen = Map::from_iter(is_open.then(|| (PRELOAD.coordinate.into(), preload.name().into())));
     chosen.extend(point.chosen_routing().map(|routing| ("routing".into(), routing.into())));
     chosen.extend(point.chosen_outstanding().map(|outstanding| (OUTSTANDING.coordinate.into(), outstanding.into())));
+    let limits = [(&CLIENTS, point.load.clients), (&IN_FLIGHT_LIMIT, point.load.in_flight_limit)];
+    let limits = limits.into_iter().chain(point.pool_key().zip(point.auto_connections()));
+    chosen
+        .extend(limits.filter(|(key, _)| point.is_auto(key)).map(|(key, value)| (key.coordinate.into(), value.into())));
     if !point.cluster.protocol.info().uses_transports {
         return chosen;
     }

@@ -44,7 +44,7 @@ pub use point_warning::{OVERLOADED, PointWarning};
 pub use quorumbench_config::spec::metrics::POINT_SCHEMA;
 pub use quorumbench_config::text::histograms::{decode_histogram, encode_histogram};
 pub(crate) use record::HostsLine;
-pub use record::{PointRecord, Steps};
+pub use record::{Bounds, PointRecord, Steps, bounds_in};
 pub use regions::ByRegion;
 pub use shortfall::Shortfall;
 pub use store::{Ending, RunDir, StoreError};

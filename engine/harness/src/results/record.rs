@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use quorumbench_config::spec::ProtocolName;
+use quorumbench_config::spec::metrics::Metric;
 use quorumbench_machines::host::Interference;
 use quorumbench_machines::host::instructions::Instructions;
 use quorumbench_node::measure::{BIN_NS, Effect, INTERVAL_NS, Outage, Recording, SLICE_NS, Timeline};
@@ -38,7 +39,7 @@ pub struct PointRecord {
     pub seed: u64,
     /// The point's value on every axis, including those that the experiment does not vary.
     pub axes: Map<String, Json>,
-    /// The program's choice for keys that the config leaves open: `window` and `pin`, and the number of `threads` if nodes
+    /// The program's choice for keys that the config leaves open: `window`, `pin` and the limits of the load generator, and the number of `threads` if nodes
     /// shared them. Over hosts also the `leader_host`, and whether each `client_host` is their `own` or `shared` with a replica,
     /// or is `here`: the machine of the run, which is none of the hosts.
     #[serde(default, skip_serializing_if = "Map::is_empty")]
@@ -69,6 +70,9 @@ pub struct PointRecord {
     /// Commands verified, including those outside the window; 0 without a check, and in results of older versions.
     #[serde(default)]
     pub checked_commands: u64,
+    /// The length of the warm-up; 0 in results of older versions.
+    #[serde(default)]
+    pub warmup_ns: u64,
     /// The measured window's length.
     pub window_ns: u64,
     /// From the intended send to the answer. Like `service_ns`, without a sample where no command was ever answered.
@@ -171,6 +175,10 @@ pub struct PointRecord {
     /// A resource that is saturated in an open loop that kept up. It names the limit of a curve whose max throughput was found by a probe.
     #[serde(default, deserialize_with = "or_default", skip_serializing_if = "Option::is_none")]
     pub saturated: Option<Bottleneck>,
+    /// The metrics that `run.budget` has left unsettled. A longer run would give a value between these two multiples of the
+    /// stored one; null stands for no bound.
+    #[serde(default, deserialize_with = "or_default", skip_serializing_if = "BTreeMap::is_empty")]
+    pub bounds: BTreeMap<String, Bounds>,
     /// The hosts of the nodes; absent on one machine.
     #[serde(default, deserialize_with = "or_default", skip_serializing_if = "Option::is_none")]
     pub hosts: Option<HostsLine>,
@@ -179,6 +187,14 @@ pub struct PointRecord {
     pub host_cpus: Vec<usize>,
     #[serde(flatten)]
     pub parts: FamilyParts,
+}
+
+/// The lowest and the highest multiple of a measured value that a longer run may give.
+pub type Bounds = [Option<f64>; 2];
+
+/// Returns the bounds of a metric in a stored line; `None` if it has settled.
+pub fn bounds_in(line: &Json, metric: Metric) -> Option<Bounds> {
+    Bounds::deserialize(line.get("bounds")?.get(metric.name)?).ok()
 }
 
 /// The hosts that a point ran on.

@@ -2,6 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
+use super::bottleneck::Resource;
 use super::percentiles::Percentiles;
 use super::point_warning::{CPU_QUOTA, OVERLOADED, SATURATED};
 use super::record::PointRecord;
@@ -13,7 +14,7 @@ use quorumbench_config::text::histograms::decode_histogram;
 pub enum Shortfall {
     Cluster,
     Generator,
-    /// `load.in_flight_limit`. An overloaded cluster reaches it too, so it takes a second result to tell them apart.
+    /// A limit on the commands in flight, such as `load.in_flight_limit` or a pool of connections.
     InFlightLimit,
     /// The mover of emulated packets.
     Emulation,
@@ -29,9 +30,19 @@ impl PointRecord {
         match () {
             () if !is_behind && self.errors + self.shed == 0 => None,
             () if self.is_warned("link_limited") => Some(Shortfall::Emulation),
-            () if is_behind && self.queues_in_generator() && !self.lacks_cores() => Some(Shortfall::Generator),
-            () => Some(Shortfall::Cluster),
+            () if !is_behind => Some(Shortfall::Cluster),
+            () => Some(match self.limit.as_ref().map(|limit| limit.resource) {
+                Some(Resource::Generator) => Shortfall::Generator,
+                Some(Resource::Outstanding) => Shortfall::InFlightLimit,
+                None if self.is_generator_behind() => Shortfall::Generator,
+                _ => Shortfall::Cluster,
+            }),
         }
+    }
+
+    /// Returns whether the queue that grew was the load generator's own.
+    pub(crate) fn is_generator_behind(&self) -> bool {
+        self.is_behind() && self.queues_in_generator() && !self.lacks_cores()
     }
 
     /// Returns whether a queue grew through the window.

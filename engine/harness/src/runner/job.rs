@@ -4,6 +4,7 @@ use std::path::Path;
 use std::sync::atomic::AtomicBool;
 use std::time::{Duration, SystemTime};
 
+use quorumbench_config::spec::metrics::Metric;
 use quorumbench_config::spec::{Point, Spec};
 use quorumbench_node::measure::Recording;
 use serde::Serialize;
@@ -50,6 +51,15 @@ pub struct Job<'a> {
     pub finished: &'a mut Finished,
     pub references: &'a mut References,
     pub wanted_trials: Option<&'a WantedTrials<'a>>,
+    /// The conditions of the SLO, which the measurement is to decide.
+    pub to_prove: &'a [Threshold],
+}
+
+/// The value of a metric at which a condition of an SLO turns.
+#[derive(Clone, Copy, Debug)]
+pub struct Threshold {
+    pub metric: Metric,
+    pub value: f64,
 }
 
 /// Returns the trials that a result line should have to decide on an SLO; `None` if it has enough.

@@ -1,11 +1,11 @@
 //! Reference measurements that several points share: the baselines (`echo` and `star`), the disks under
 //! the logs, and the counts of instructions.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 
 use quorumbench_config::spec::metrics::Metric;
-use quorumbench_config::spec::{Durability, FirstLeader, Point, ProtocolName, Spec};
+use quorumbench_config::spec::{Durability, FirstLeader, Point, ProtocolName, Room, Run, Spec};
 use quorumbench_machines::host::disk::Disk;
 use quorumbench_machines::host::instructions::Instructions;
 use quorumbench_machines::host::{at_home, random_name};
@@ -27,6 +27,8 @@ pub struct References {
     pub disks: BTreeMap<(PathBuf, bool, usize), Disk>,
     /// Instructions by the index of the point, which all its repetitions share.
     pub instructions: BTreeMap<usize, Option<Instructions>>,
+    /// The instrument with which each point in real time has settled, by its axes. Its next repetition starts from there.
+    pub instruments: BTreeMap<String, Instrument>,
 }
 
 /// Throughput and response times of a baseline, or of a point above it.
@@ -43,6 +45,15 @@ struct Ratios {
     throughput: Option<f64>,
     p50: Option<f64>,
     p99: Option<f64>,
+}
+
+/// A point and a run with the values that their `auto` keys have reached.
+#[derive(Clone, Debug)]
+pub struct Instrument {
+    pub point: Point,
+    pub run: Run,
+    /// The limits of the load generator of which more has not raised throughput.
+    pub ample: BTreeSet<Room>,
 }
 
 impl References {

@@ -56,14 +56,8 @@ impl Hosts {
     }
 
     /// Returns a run whose warm-up and window last several round trips of the links that were tried.
-    pub fn fitted(&self, run: Run) -> Run {
-        run.fitted(*self.commit_round_trip.lock(), true)
-    }
-
-    /// Returns the note for a run that is too short for the links.
-    pub fn note_on(&self, run: Run) -> Option<String> {
-        let fitted = self.fitted(run);
-        run.note_on(fitted, *self.commit_round_trip.lock())
+    pub fn fitted(&self, point: &Point, run: Run) -> Run {
+        run.fitted(point, *self.commit_round_trip.lock(), true)
     }
 
     fn commit_round_trip_of(&self, point: &Point) -> Duration {

@@ -19,7 +19,7 @@ use crate::load::CommandStream;
 use crate::load::batch::{BatchHead, Writer};
 use crate::load::error_reply::ErrorReply;
 use crate::load::planner::Planner;
-use crate::load::probe::{LeaderProbe, PING};
+use crate::load::probe::{Inquiry, LeaderProbe, PING};
 use crate::load::request::{Request, WindowLoad};
 use crate::load::samples::BatchId;
 use crate::measure::{Stream, Wait, WaitTimer};
@@ -27,6 +27,7 @@ use crate::replica::trace::digest;
 use crate::settings::OperationKind;
 
 mod bursts;
+mod inquiries;
 mod kinds;
 mod planned;
 mod resending;
@@ -47,6 +48,8 @@ pub struct GroupSession {
     is_leaderless: bool,
     /// The last time that batches were resent before their time-outs.
     resent_at: Nanos,
+    /// The replicas whose last echo said that they are working on an overdue batch.
+    holders: PeerSet,
     /// The slot of the first answer from another replica than the home. A home that has it takes part again.
     away_since: Option<Slot>,
     /// The last slot that the home is known to have delivered.
@@ -107,6 +110,7 @@ impl GroupSession {
             leader: None,
             is_leaderless: false,
             resent_at: Nanos::ZERO,
+            holders: PeerSet::EMPTY,
             away_since: None,
             home_slot: Slot::ZERO,
             answered: false,
@@ -257,7 +261,7 @@ impl GroupSession {
         }
         self.commands.fill(&mut writer, most, options.batch_bytes);
         let commands = writer.commands();
-        (writer.finish().into(), commands, reads)
+        (writer.finish_padded(), commands, reads)
     }
 
     /// The sequence of the next batch; `None` while as many are in flight as allowed.
@@ -394,7 +398,12 @@ impl GroupSession {
             }
             Some(Request::Busy { sequence }) => self.on_busy(now, frame.head.from, sequence, shared),
             Some(Request::Submit | Request::Read { .. }) => {}
-            None if frame.head.kind == PING => self.on_echo(now, frame.head.from, shared),
+            None if frame.head.kind == PING => {
+                self.on_echo(now, frame.head.from, shared);
+                if let Some(inquiry) = Inquiry::read(&frame.head) {
+                    self.on_inquiry_echo(now, frame.head.from, inquiry, shared);
+                }
+            }
             None => {
                 if let Some(probe) = LeaderProbe::read(LeaderProbe::CLAIM, &frame.head) {
                     self.on_claim(now, frame.head.from, probe, shared);

@@ -215,6 +215,14 @@ impl Client {
         self.shared.usual_wait_ns = Some(PROBE_PAUSE_NS + round_trips.as_nanos() as u64);
     }
 
+    /// Also asks replicas about overdue reads of values with `read_bytes`, and about batches that need no leader. With
+    /// `only_on_evidence`, the time in `resend` no longer makes the client repeat such batches.
+    pub fn inquire(&mut self, read_bytes: usize, only_on_evidence: bool) {
+        self.shared.inquires = true;
+        self.shared.read_bytes = read_bytes;
+        self.shared.resends_on_evidence = only_on_evidence;
+    }
+
     /// Prefers near replicas where any may serve a batch, by the round trip to each. Call it before [`at_home_at`](Self::at_home_at).
     pub fn prefer_near(&mut self, distances: &[Duration]) {
         self.sessions.iter_mut().for_each(|session| session.route.prefer_near(distances));
@@ -418,6 +426,11 @@ impl Client {
     /// Takes the answers in the window since the last call, if there were any.
     pub fn take_answers(&mut self) -> Option<Answers> {
         if let Stage::Loading { recorder, .. } = &mut self.shared.stage { recorder.take_answers() } else { None }
+    }
+
+    /// Returns the time at which the oldest command in flight was due; `None` without any.
+    pub fn waiting_since(&self) -> Option<Nanos> {
+        self.sessions.iter().filter_map(|session| Some(session.flights.oldest()?.1)).min()
     }
 
     /// Returns whether the window is over and every command was answered or given up.

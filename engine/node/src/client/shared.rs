@@ -16,6 +16,7 @@ const MAX_GAP_GROWTH: u64 = 3;
 
 /// The state that all consensus groups share.
 #[derive(Debug)]
+#[expect(clippy::struct_excessive_bools, reason = "the options are independent")]
 pub struct Shared {
     pub options: ClientOptions,
     /// Commands that fill a batch, by count or by bytes.
@@ -32,6 +33,12 @@ pub struct Shared {
     pub keeps_fates: bool,
     /// The longest wait for an answer that needs no explanation; `None` if the client sends no probes.
     pub(super) usual_wait_ns: Option<u64>,
+    /// True if replicas answer inquiries about overdue batches.
+    pub(super) inquires: bool,
+    /// True if the timer resends only batches of which no probe or inquiry can tell.
+    pub(super) resends_on_evidence: bool,
+    /// The mean bytes that a read returns.
+    pub(super) read_bytes: usize,
     /// Bytes a second on the client's slowest link, if the config states them.
     pub(super) bandwidth: Option<usize>,
     /// The time at which to look for groups that need a probe.
@@ -78,6 +85,9 @@ impl Shared {
             retry_at: Nanos::NEVER,
             keeps_fates: false,
             usual_wait_ns: None,
+            inquires: false,
+            resends_on_evidence: false,
+            read_bytes: 0,
             bandwidth: None,
             probe_at: Nanos::NEVER,
             setbacks: Vec::new(),

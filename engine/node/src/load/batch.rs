@@ -91,6 +91,8 @@ impl BatchHead {
 pub struct Writer<'a> {
     chunk: &'a mut BytesMut,
     head: BatchHead,
+    /// The bytes that the stubs among its values omit.
+    pub(super) omitted: usize,
 }
 
 impl<'a> Writer<'a> {
@@ -99,7 +101,7 @@ impl<'a> Writer<'a> {
     pub fn new(chunk: &'a mut BytesMut, head: BatchHead) -> Self {
         debug_assert!(chunk.is_empty(), "earlier batches must be split off the chunk");
         chunk.extend_from_slice(&[0; BatchHead::BYTES]);
-        Self { chunk, head: BatchHead { commands: 0, ..head } }
+        Self { chunk, head: BatchHead { commands: 0, ..head }, omitted: 0 }
     }
 
     /// Adds a command: `write` appends its bytes.
@@ -150,7 +152,14 @@ impl<'a> Writer<'a> {
 
     /// Number of bytes so far.
     pub fn bytes(&self) -> usize {
-        self.chunk.len()
+        self.chunk.len() + self.omitted
+    }
+
+    /// Completes the batch, with the padding for its stubs.
+    #[inline(always)]
+    pub fn finish_padded(self) -> Payload {
+        let omitted = self.omitted;
+        super::stubs::padded(self.finish(), omitted)
     }
 
     /// Completes the batch; the chunk keeps its spare capacity.

@@ -4,7 +4,9 @@ use bytes::{BufMut, BytesMut};
 use quorumbench_protocols::Prng;
 use serde::{Deserialize, Serialize};
 
+use super::batch::Writer;
 use super::kv::{KvCommand, Swap};
+use super::stubs::{self, STUB_BYTES};
 
 /// A command on a key. A value is its version followed by filler, so these few bytes determine all of the command's.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -49,6 +51,18 @@ impl DrawnCommand {
             }
             Verb::Opaque => self.write_value(chunk),
         }
+    }
+
+    /// Adds the command to a batch, with a stub for its value.
+    pub(super) fn write_stub(&self, writer: &mut Writer<'_>) {
+        let omitted = (self.value_bytes as usize).checked_sub(STUB_BYTES).filter(|_| self.verb != Verb::Get);
+        let Some(omitted) = omitted else { return writer.command(|chunk| self.write(chunk)) };
+        writer.omitted += omitted;
+        writer.command(|chunk| {
+            Self { value_bytes: STUB_BYTES as u32, ..*self }.write(chunk);
+            let start = chunk.len() - STUB_BYTES;
+            stubs::write(&mut chunk[start..], omitted);
+        });
     }
 
     pub fn write_value(&self, chunk: &mut BytesMut) {

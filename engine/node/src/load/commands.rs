@@ -10,6 +10,7 @@ use super::batch::{BatchHead, Writer};
 use super::command::{DrawnCommand, FILLER, Verb, randomize_filler};
 use super::kv::KvCommand;
 use super::preload::Preload;
+use super::stubs::{self, STUB_BYTES};
 use super::zipf::Zipf;
 use crate::settings::Keys;
 
@@ -49,6 +50,8 @@ pub struct CommandStream {
     reading: bool,
     /// True if values have random bytes in place of their filler.
     is_incompressible: bool,
+    /// True if values are [stubs].
+    has_stubs: bool,
     /// Small opaque commands with their prefixes, to be copied into batches; otherwise empty.
     template: Bytes,
     /// A full batch of large opaque commands with their prefixes, which all batches share; otherwise empty.
@@ -78,6 +81,7 @@ impl CommandStream {
             apart: false,
             reading: false,
             is_incompressible: false,
+            has_stubs: false,
             template: template(mix),
             shared: Bytes::new(),
             script: VecDeque::new(),
@@ -97,6 +101,16 @@ impl CommandStream {
     pub fn incompressible(self) -> Self {
         let (Mix::Opaque { payload } | Mix::Kv { payload, .. }) = self.mix;
         Self { is_incompressible: payload > MAX_TEMPLATE_PAYLOAD, ..self }
+    }
+
+    /// Writes [stubs] in place of the values, which must be at least as long.
+    #[must_use]
+    pub fn with_stubs(self) -> Self {
+        Self { has_stubs: true, ..self }
+    }
+
+    pub(crate) fn has_stubs(&self) -> bool {
+        self.has_stubs
     }
 
     /// Creates the stream of one of `groups` consensus groups: key `k` belongs to group `k % groups`. Each group has the
@@ -200,8 +214,28 @@ impl CommandStream {
             if count == 0 {
                 return;
             }
-            writer.write_over(count, max_len, FILLER, |command| self.write_over(command));
+            if self.has_stubs {
+                self.write_stubs(writer, count);
+            } else {
+                writer.write_over(count, max_len, FILLER, |command| self.write_over(command));
+            }
         }
+    }
+
+    #[inline(never)]
+    fn write_stubs(&mut self, writer: &mut Writer<'_>, count: usize) {
+        let put_bytes = Self::KV_OVERHEAD + STUB_BYTES;
+        let omitted = self.max_bytes() - put_bytes;
+        let mut puts = 0;
+        writer.write_over(count, put_bytes, FILLER, |command| {
+            let len = self.write_over(command);
+            if len == put_bytes {
+                stubs::write(&mut command[Self::KV_OVERHEAD..], omitted);
+                puts += 1;
+            }
+            len
+        });
+        writer.omitted += puts * omitted;
     }
 
     /// Appends so many `batches` that follow the one with the header `last`, and have as many commands. Adds the offset at which
@@ -246,8 +280,16 @@ impl CommandStream {
         chunk.truncate(start + len);
     }
 
-    /// Appends a command of a planner.
-    pub(crate) fn write_drawn(&self, command: &DrawnCommand, chunk: &mut BytesMut) {
+    /// Adds a command of a planner to a batch.
+    pub(crate) fn add_drawn(&self, command: &DrawnCommand, writer: &mut Writer<'_>) {
+        if self.has_stubs {
+            command.write_stub(writer);
+        } else {
+            writer.command(|chunk| self.write_drawn(command, chunk));
+        }
+    }
+
+    fn write_drawn(&self, command: &DrawnCommand, chunk: &mut BytesMut) {
         command.write(chunk);
         if self.is_incompressible && command.verb != Verb::Get {
             let start = chunk.len() - command.value_bytes as usize;

@@ -17,6 +17,7 @@ pub mod preload;
 pub mod probe;
 pub mod request;
 pub mod samples;
+pub mod stubs;
 pub mod surge;
 pub mod zipf;
 

@@ -18,6 +18,8 @@ pub struct Preload {
     pub keys: u64,
     pub payloads: Payloads,
     pub groups: u16,
+    /// True if the values are [stubs](super::stubs).
+    pub has_stubs: bool,
 }
 
 impl Preload {
@@ -48,7 +50,13 @@ impl Preload {
             while writer.bytes() < BATCH_BYTES
                 && let Some(key) = keys.next()
             {
-                writer.command(|chunk| self.command(key).write(chunk));
+                if self.has_stubs {
+                    self.command(key).write_stub(&mut writer);
+                    // No link or disk carries this batch, so it needs no padding.
+                    writer.omitted = 0;
+                } else {
+                    writer.command(|chunk| self.command(key).write(chunk));
+                }
             }
             let head = BatchHead { commands: writer.commands(), ..BatchHead::default() };
             if !apply(&head, &writer.finish().into()) {

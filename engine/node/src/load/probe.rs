@@ -11,6 +11,45 @@ use quorumbench_protocols::{Head, Nanos, NodeId, Slot};
 /// Kind of a frame from a client that any replica echoes at once.
 pub const PING: u8 = LeaderProbe::CLAIM + 1;
 
+/// A ping that asks whether a replica has an overdue batch, and its echo.
+///
+/// Both travel behind the batch and its response. So if the echo says that the replica lacks the batch, one of them was lost.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Inquiry {
+    pub sequence: u64,
+    /// Never zero, which tells it from a plain ping.
+    pub sent: Nanos,
+    pub is_of_reads: bool,
+    /// Set in the echo of a replica that is not working on the batch.
+    pub is_lacking: bool,
+}
+
+impl Inquiry {
+    pub fn head(self, from: NodeId, group: u16) -> Head {
+        let words = [self.sequence, self.sent.0, self.is_of_reads.into(), self.is_lacking.into(), 0, 0];
+        Head { kind: PING, from, group, words, ..Head::default() }
+    }
+
+    /// Decodes a ping or an echo; `None` if it asks about no batch.
+    pub fn read(head: &Head) -> Option<Self> {
+        let [sequence, sent, is_of_reads, is_lacking, ..] = head.words;
+        (sent > 0).then_some(Self {
+            sequence,
+            sent: Nanos(sent),
+            is_of_reads: is_of_reads != 0,
+            is_lacking: is_lacking != 0,
+        })
+    }
+
+    /// Returns the echo of any ping. `has` tells whether the replica is working on the batch of an inquiry.
+    pub fn echo(ping: &Head, from: NodeId, has: impl FnOnce(Self) -> bool) -> Head {
+        match Self::read(ping) {
+            Some(inquiry) => Self { is_lacking: !has(inquiry), ..inquiry }.head(from, ping.group),
+            None => Head { from, ..*ping },
+        }
+    }
+}
+
 /// A client's question, which the claim repeats.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct LeaderProbe {

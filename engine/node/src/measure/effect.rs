@@ -10,6 +10,10 @@ pub struct Effect {
     pub outage: Option<Outage>,
     /// The longest outage of the clients on the small side of a split, which `outage` leaves out; null without any.
     pub cut_off: Option<Outage>,
+    /// True if the killed leader ended the outage when it was restarted, and no other replica had taken over. The outage is then
+    /// only a lower bound for a failover.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub ended_by_restart: bool,
     /// Commands a second before the first fault, or those that an open loop offers; null without either.
     pub expected_per_s: Option<f64>,
     /// The p99 of response times before the first fault; null without any, and then nothing says when p99 is back.

@@ -60,7 +60,7 @@ pub use memory_log::MemoryLog;
 use reads::ReadQueue;
 use service::{Applier, Service};
 pub use shedding::Shedding;
-pub use snapshots::SnapshotPolicy;
+pub use snapshots::{SNAPSHOT_GROWTH, SnapshotPolicy};
 use stages::StageTimer;
 pub use stages::{LeaderTimes, Leading};
 pub use stats::NodeStats;

@@ -174,6 +174,11 @@ impl Sessions {
         }
     }
 
+    /// Lists the results that [`encode`](Self::encode) writes.
+    pub(crate) fn kept_results(&self) -> impl Iterator<Item = &[u8]> {
+        self.clients.iter().flat_map(|session| session.results.from(session.settled)).map(|(_, results)| results)
+    }
+
     /// Reads sessions written by [`encode`](Self::encode) from the front of `bytes`; `None` if they are incomplete.
     pub fn decode(bytes: &mut &[u8]) -> Option<Self> {
         let mut sessions = Self::default();

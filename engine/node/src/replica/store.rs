@@ -11,7 +11,7 @@ use quorumbench_protocols::{
 
 use crate::load::KvCommand;
 use crate::load::batch::{BatchHead, Commands, Writer};
-use crate::load::probe::{LeaderProbe, PING};
+use crate::load::probe::{Inquiry, LeaderProbe, PING};
 use crate::load::request::Request;
 use crate::replica::machine::{Registers, SplitWrites};
 use crate::replica::node::{NodeStats, TurnWork};
@@ -67,6 +67,11 @@ pub trait Coordination: Send {
     /// Returns whether it reaches enough replicas. Otherwise its clients try another.
     fn can_answer(&self, _: &Store, _: Nanos) -> bool {
         true
+    }
+
+    /// Returns whether a client's batch waits for other replicas.
+    fn is_working_on(&self, _client: NodeId, _sequence: u64) -> bool {
+        false
     }
 
     fn unanswered_writes(&self) -> u64 {
@@ -176,11 +181,15 @@ impl Store {
         frame: &Frame,
         coordination: Option<&mut (dyn Coordination + 'static)>,
     ) -> Option<()> {
-        if let kind @ (PING | LeaderProbe::QUESTION) = frame.head.kind {
-            if kind == PING || coordination.is_none_or(|coordination| coordination.can_answer(self, now)) {
-                let kind = if kind == PING { PING } else { LeaderProbe::CLAIM };
-                let head = Head { kind, from: self.id, ..frame.head };
-                self.outbox.transmit(Recipients::One(frame.head.from), head, Payload::EMPTY);
+        let client = frame.head.from;
+        if frame.head.kind == PING {
+            let has = |inquiry: Inquiry| coordination.is_some_and(|it| it.is_working_on(client, inquiry.sequence));
+            self.outbox.transmit(Recipients::One(client), Inquiry::echo(&frame.head, self.id, has), Payload::EMPTY);
+            return Some(());
+        } else if frame.head.kind == LeaderProbe::QUESTION {
+            if coordination.is_none_or(|coordination| coordination.can_answer(self, now)) {
+                let claim = Head { kind: LeaderProbe::CLAIM, from: self.id, ..frame.head };
+                self.outbox.transmit(Recipients::One(client), claim, Payload::EMPTY);
             }
             return Some(());
         }

@@ -15,6 +15,52 @@ pub struct Queue<E> {
     planned: u64,
 }
 
+/// A time, and a place among the events of that time.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Rank(u128);
+
+impl Rank {
+    pub const NEVER: Self = Self(u128::MAX);
+
+    #[inline]
+    pub const fn at(self) -> Nanos {
+        Nanos((self.0 >> 64) as u64)
+    }
+}
+
+/// One timer for each of a fixed number of owners, in a tournament tree. Most timers are set again before they expire, and a
+/// [`Queue`] would keep every one of them until then.
+#[derive(Debug)]
+pub struct Timers {
+    /// The earliest timer below each node of the tree, with its owner in the low bits. The leaves are the second half.
+    tree: Vec<u128>,
+}
+
+impl Timers {
+    pub fn new(owners: usize) -> Self {
+        Self { tree: vec![Rank::NEVER.0; 2 * owners.next_power_of_two()] }
+    }
+
+    /// Replaces an owner's timer by one that a queue has [reserved](Queue::reserve), or by [`Rank::NEVER`].
+    #[inline]
+    pub fn set(&mut self, owner: usize, rank: Rank) {
+        let mut node = self.tree.len() / 2 + owner;
+        let mut earliest = rank.0 | owner as u128;
+        self.tree[node] = earliest;
+        while node > 1 {
+            earliest = earliest.min(self.tree[node ^ 1]);
+            node /= 2;
+            self.tree[node] = earliest;
+        }
+    }
+
+    /// Returns the earliest timer, with its owner.
+    #[inline]
+    pub fn next(&self) -> (Rank, usize) {
+        (Rank(self.tree[1]), self.tree[1] as usize & ((1 << PLACE_BITS) - 1))
+    }
+}
+
 /// Bits of a key for the index of the event. They limit the number of events that can be planned at once.
 const PLACE_BITS: u32 = 24;
 
@@ -29,6 +75,7 @@ impl<E> Queue<E> {
         Self { heap: BinaryHeap::with_capacity(1024), events: Vec::new(), free: Vec::new(), planned: 0 }
     }
 
+    #[inline(always)]
     pub fn push(&mut self, at: Nanos, event: E) {
         let place = if let Some(place) = self.free.pop() {
             self.events[place as usize] = Some(event);
@@ -43,6 +90,19 @@ impl<E> Queue<E> {
         self.heap.push(Reverse(key));
     }
 
+    /// Returns a place in the order of events, as if an event were planned for `at` now.
+    #[inline]
+    pub fn reserve(&mut self, at: Nanos) -> Rank {
+        self.planned += 1;
+        Rank(u128::from(at.0) << 64 | u128::from(self.planned) << PLACE_BITS)
+    }
+
+    /// Returns the place of the next event in that order.
+    #[inline]
+    pub fn next_rank(&self) -> Rank {
+        self.heap.peek().map_or(Rank::NEVER, |&Reverse(key)| Rank(key))
+    }
+
     /// Returns the time of the next event, if any is planned.
     pub fn next_at(&self) -> Option<Nanos> {
         self.heap.peek().map(|Reverse(key)| Nanos((key >> 64) as u64))
@@ -53,6 +113,7 @@ impl<E> Queue<E> {
         if self.next_at()? <= now { self.pop() } else { None }
     }
 
+    #[inline(always)]
     pub fn pop(&mut self) -> Option<(Nanos, E)> {
         let Reverse(key) = self.heap.pop()?;
         let place = key as u32 & ((1 << PLACE_BITS) - 1);

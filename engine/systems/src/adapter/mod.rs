@@ -255,6 +255,8 @@ pub struct SystemSettings {
     pub args: Vec<String>,
     /// All keys of the system's table, among them those of `Program::setting`.
     pub own: Settings,
+    /// The connections that the driver of each client may open.
+    pub(crate) driver_connections: usize,
     /// The parent of the keys of all runs.
     pub root: String,
     /// The scheme, host and port of the member that a session is for.
@@ -345,6 +347,7 @@ impl SystemSettings {
             program: point.system_text("program").map(PathBuf::from),
             args: point.system_text("args").unwrap_or_default().split_whitespace().map(str::to_owned).collect(),
             own: point.settings.clone(),
+            driver_connections: point.driver_connections.div_ceil(point.load.clients),
             root: point.root(),
             origin: String::new(),
             is_native: false,

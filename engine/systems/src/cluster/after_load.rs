@@ -107,6 +107,7 @@ impl SystemCluster {
             let curve = service.point.curve_id();
             sharing::keep(WarmCluster {
                 curve,
+                driver_connections: self.service.point.driver_connections,
                 drivers: drivers.take(),
                 members,
                 run: self.run,

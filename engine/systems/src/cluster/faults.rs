@@ -15,7 +15,6 @@ use quorumbench_harness::cluster::reports::orders::{Order, ReplicaStatus};
 use quorumbench_machines::packets::{LinkFault, LinkLoss};
 use quorumbench_machines::process::error::DriveError;
 use quorumbench_protocols::NodeId;
-use quorumbench_protocols::quorum::majority;
 
 use super::{PAUSE, SystemCluster};
 
@@ -73,24 +72,6 @@ impl SystemCluster {
         Ok(())
     }
 
-    /// Returns the length of an outage that a majority of the members could end; `None` without one.
-    pub(super) fn downtime(&self) -> Option<Duration> {
-        let members = self.members.as_ref()?;
-        let running = || (0..self.faults.len()).filter(|&id| members.is_running(id));
-        let first_client = self.faults.len();
-        let could_lead = |id| {
-            let followers = running().filter(|&other| other != id && self.are_connected(id, other));
-            self.are_connected(id, first_client) && 1 + followers.count() >= majority(self.faults.len())
-        };
-        if self.has_loss || !running().any(could_lead) {
-            return None;
-        }
-        let recovery = *self.service.recovery.lock();
-        let board = self.service.board.lock();
-        let since = recovery.down_since.or(board.leader.is_none().then_some(board.changed_at))?;
-        Some(Duration::from_nanos(self.now().saturating_since(since)))
-    }
-
     pub(super) fn start_member(&mut self, id: usize) -> io::Result<()> {
         self.service.board.lock().members[id].is_killed = false;
         self.stopped_since[id] = None;
@@ -106,11 +87,6 @@ impl SystemCluster {
     /// Tells the mover which links the faults of the members cut or slow down.
     pub(super) fn update_links(&self) {
         self.network.set_faults(self.link_faults());
-    }
-
-    fn are_connected(&self, one: usize, other: usize) -> bool {
-        let [one, other] = [one, other].map(|node| NodeId(node as u32));
-        !self.is_cut(one, other) && !self.is_cut(other, one)
     }
 
     fn is_cut(&self, from: NodeId, to: NodeId) -> bool {

@@ -2,7 +2,6 @@
 //! client.
 
 use std::io::{self, ErrorKind};
-use std::sync::atomic::Ordering;
 use std::sync::{Arc, OnceLock};
 use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant, SystemTime};
@@ -467,18 +466,6 @@ impl Cluster for SystemCluster {
         self.network.check()
     }
 
-    fn max_overtime(&self) -> Duration {
-        MAX_OVERTIME
-    }
-
-    fn outage(&self) -> Option<Duration> {
-        self.downtime()
-    }
-
-    fn successes(&self) -> u64 {
-        self.service.successes.load(Ordering::Relaxed)
-    }
-
     fn load_stopped_at(&self) -> Option<Nanos> {
         // The command that met the failure was due a moment before it, and is no error of the cluster.
         let at = Nanos(self.service.failed_at()?.0.saturating_sub(FAILURE_MARGIN_NS));
@@ -561,6 +548,4 @@ fn look(
 
 const START_PATIENCE: Duration = Duration::from_secs(60);
 const PAUSE: Duration = Duration::from_millis(10);
-/// The longest time by which an outage lengthens the window.
-const MAX_OVERTIME: Duration = Duration::from_secs(60);
 const FAILURE_MARGIN_NS: u64 = 50_000_000;

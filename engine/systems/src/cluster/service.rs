@@ -43,8 +43,6 @@ pub(super) struct Service {
     pub(super) recovery: Mutex<Recovery>,
     /// The time after which a request will get no response, if the system is known to lose some.
     pub(super) lost_after: OnceLock<Duration>,
-    /// The commands of all clients that have succeeded.
-    pub(super) successes: AtomicU64,
     /// The time in which members are asked often.
     hurry: Mutex<Range<Instant>>,
     hurried: Condvar,
@@ -95,7 +93,6 @@ impl Service {
             guard: Guard::new(point, info),
             recovery: Mutex::default(),
             lost_after: if has_timeout { OnceLock::from(MAX_RESPONSE_TIME) } else { OnceLock::new() },
-            successes: AtomicU64::new(0),
             hurry: Mutex::new(Instant::now()..Instant::now()),
             hurried: Condvar::new(),
             is_closed: AtomicBool::new(false),

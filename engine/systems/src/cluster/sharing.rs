@@ -21,6 +21,7 @@ thread_local! {
 /// Members that are warm, and have their keys.
 pub(super) struct WarmCluster {
     pub(super) curve: String,
+    pub(super) driver_connections: usize,
     /// Dropped first, so that they do not see their members fail.
     pub(super) drivers: Option<Drivers>,
     pub(super) members: StartedMembers,
@@ -72,7 +73,11 @@ pub(super) fn is_allowed(point: &Point, setups: &[NodeSetup]) -> bool {
 /// Takes the idle cluster, if it is that of the point's curve and still runs.
 pub(super) fn take(point: &Point) -> Option<WarmCluster> {
     let mut idle = IDLE.take()?;
-    (idle.curve == point.curve_id() && idle.members.check().is_ok()).then_some(idle)
+    // A driver learns the size of its pool when it starts.
+    (idle.curve == point.curve_id()
+        && idle.driver_connections == point.driver_connections
+        && idle.members.check().is_ok())
+    .then_some(idle)
 }
 
 /// Keeps a cluster for the next point, unless its logs and old versions have grown large.

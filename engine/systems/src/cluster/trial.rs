@@ -19,7 +19,7 @@ use std::time::{Duration, Instant};
 
 use quorumbench_config::spec::{Durability, Point, ReadsMode, Run};
 use quorumbench_config::text::console::note;
-use quorumbench_config::text::{json_text, time_text};
+use quorumbench_config::text::json_text;
 use quorumbench_harness::cluster::real::endpoint::fresh_run;
 use quorumbench_harness::cluster::real::head_start;
 use quorumbench_harness::cluster::reports::control::Control;
@@ -69,15 +69,12 @@ pub(crate) fn settling_time(point: &Point) -> Duration {
 
 /// Returns a run that is long enough for the latency of the point's system.
 pub(crate) fn fitted(point: &Point, run: Run, goes_on: &mut dyn FnMut() -> bool) -> Result<Run, DriveError> {
-    Ok(fitted_to(findings(point, run, goes_on)?.warm_up.latency, run))
+    Ok(fitted_to(point, findings(point, run, goes_on)?.warm_up.latency, run))
 }
 
-fn fitted_to(latency: Duration, run: Run) -> Run {
-    if latency < MIN_FITTED_LATENCY {
-        return run;
-    }
+fn fitted_to(point: &Point, latency: Duration, run: Run) -> Run {
     // A closed loop gets its responses in bursts, a latency apart. The window begins and ends between two of them.
-    Run { warmup: run.warmup.max(3 * latency / 2), duration: run.duration.max(4 * latency), ..run }
+    run.at_least(point, 3 * latency / 2, 4 * latency)
 }
 
 fn known(point: &Point) -> TrialFindings {
@@ -96,7 +93,7 @@ pub(super) fn findings(
         if !goes_on() {
             return Err(DriveError::Interrupted);
         }
-        outcome.iter().for_each(|findings| tell(point, run, findings));
+        outcome.iter().for_each(|findings| tell(point, findings));
         cache::insert(point, outcome);
     }
     let outcome = cache::get(point).unwrap_or(Ok(TrialFindings::default()));
@@ -105,7 +102,7 @@ pub(super) fn findings(
 
 /// Prints the findings that change the run. A curve takes minutes, and a search does not show the warnings of the candidates that it
 /// drops.
-fn tell(point: &Point, run: Run, findings: &TrialFindings) {
+fn tell(point: &Point, findings: &TrialFindings) {
     let system = Description::of(point).map_or(point.cluster.protocol.name().into(), |it| with_settings(point, it));
     if findings.is_unreplicated {
         note(&format!("note: {system} acknowledges writes before it replicates them, so it is not ranked"));
@@ -118,14 +115,6 @@ fn tell(point: &Point, run: Run, findings: &TrialFindings) {
     }
     if findings.has_late_votes {
         note(&format!("note: {system} replicates only some time after its start, so each point waits for that"));
-    }
-    let fitted = fitted_to(findings.warm_up.latency, run);
-    if fitted != run {
-        let [latency, warmup, duration] =
-            [findings.warm_up.latency, fitted.warmup, fitted.duration].map(|time| time_text(time.as_nanos() as f64));
-        note(&format!(
-            "note: a write to {system} takes {latency}, so `run.warmup` is {warmup} and `run.duration` {duration}"
-        ));
     }
 }
 
@@ -323,5 +312,3 @@ const ATTACH_PATIENCE: Duration = Duration::from_secs(5);
 const FIRST_TIMEOUT: Duration = Duration::from_secs(5);
 const APPLY_PATIENCE: Duration = Duration::from_secs(2);
 const RETRY_PAUSE: Duration = Duration::from_millis(50);
-/// Shorter latencies fit into any usual run.
-const MIN_FITTED_LATENCY: Duration = Duration::from_millis(200);

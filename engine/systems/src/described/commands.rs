@@ -78,6 +78,7 @@ impl Description {
         let mut variables = programs.variables();
         variables.push((DRIVER_TOKEN.into(), Some(driver_token().to_string().into())));
         variables.push((KEY_PREFIX.into(), Some(key_prefix.into())));
+        variables.push((DRIVER_CONNECTIONS.into(), Some(settings.driver_connections.to_string().into())));
         if self.has_secret && !settings.is_attached() {
             variables.push((PASSWORD.into(), Some(settings.secret.as_str().into())));
         }
@@ -290,5 +291,6 @@ fn with_sample_addresses(settings: SystemSettings, members: usize) -> SystemSett
 
 const DRIVER_TOKEN: &str = "QUORUMBENCH_DRIVER_TOKEN";
 const KEY_PREFIX: &str = "QUORUMBENCH_KEY_PREFIX";
+const DRIVER_CONNECTIONS: &str = "QUORUMBENCH_CONNECTIONS";
 const SAMPLE_PORT: usize = 7000;
 const SAMPLE_FOLDER: &str = "FOLDER";

@@ -22,7 +22,7 @@ mod warnings;
 use quorumbench_config::bundled::configs;
 use quorumbench_config::spec::checks::conflict::Conflict;
 use quorumbench_config::spec::keys::{CLIENTS, ENTRY, MODE, PAYLOAD, PROTOCOL};
-use quorumbench_config::spec::{DescriptionFile, EntryName, Key, Placement, Point, ReadsMode, Spec};
+use quorumbench_config::spec::{DescriptionFile, EntryName, Key, MAX_CONNECTIONS, Placement, Point, ReadsMode, Spec};
 use quorumbench_config::spec::{OwnSetting, ProtocolInfo, SettingForm};
 use quorumbench_config::spec::{ProtocolName, SystemFacts};
 use quorumbench_harness::family::Family;
@@ -149,7 +149,7 @@ fn conflict(point: &Point) -> Option<Conflict> {
     }
     let connections = point.settings.count(CONNECTIONS).ok()?;
     let min = point.load.clients as u64;
-    if !(min..=MAX_CONNECTIONS).contains(&connections) {
+    if !(min..=MAX_CONNECTIONS as u64).contains(&connections) {
         return refused(
             own_key(CONNECTIONS)?,
             &format!("must be from {min}, which is {CLIENTS}, to {MAX_CONNECTIONS}"),
@@ -161,8 +161,7 @@ fn conflict(point: &Point) -> Option<Conflict> {
 
 const CONNECTIONS_SETTING: OwnSetting = OwnSetting::new(
     CONNECTIONS,
-    SettingForm::Axis,
+    SettingForm::Pool,
     "128",
-    "HTTP connections to each member, which the clients share; each has one request open at a time",
+    "HTTP connections to each member, which the clients share; each has one request open at a time; auto opens more while they are the bottleneck",
 );
-const MAX_CONNECTIONS: u64 = 4096;

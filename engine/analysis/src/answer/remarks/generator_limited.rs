@@ -24,7 +24,7 @@ fn find(choice: &Choice<'_>) -> Vec<Place> {
 
 fn text(places: &[Place]) -> String {
     let names = alternatives(&places.iter().collect::<Vec<_>>());
-    format!("with {names}, the load generator was the bottleneck, not the cluster; raise load.clients")
+    format!("with {names}, the load generator was the bottleneck, not the cluster")
 }
 
 #[cfg(test)]

@@ -183,6 +183,7 @@ fn slo_verdict(slo: &Slo, findings: &Findings) -> String {
     let missed = |scope: &Scope| format!("missed at {} of {} points, and met", scope.of - scope.count, scope.of);
     match &slo.met_at {
         _ if slo.misses.is_empty() => "met".into(),
+        _ if slo.is_undecided() => if slo.met_at.is_some() { "undecided at some points" } else { "undecided" }.into(),
         Some(Scope { except: Some(rule), .. }) => format!("missed at {rule}, and met elsewhere"),
         Some(scope) if scope.at.is_empty() || scope.at.len() > MAX_NAMED && !findings.best.is_empty() => {
             missed(scope) + " at the others"
@@ -236,6 +237,9 @@ pub(super) fn miss_text(miss: &Miss) -> String {
         Some(Scope { count, of: of @ 2.., .. }) if matches!(miss.cause, Cause::Invalid { .. }) => {
             format!("{text}; {count} of {of} points miss it only for such a reason")
         }
+        Some(Scope { count, of: of @ 2.., .. }) if miss.cause.is_undecided() => {
+            format!("{text}; {count} of {of} points are undecided")
+        }
         Some(Scope { count, of: of @ 2.., .. }) => format!("{text}; {count} of {of} points miss it"),
         _ => text,
     }
@@ -263,17 +267,15 @@ fn missed_value(miss: &Miss) -> String {
         }
         Cause::Unproven { value, bound, trials } => {
             let [value, bound] = [value, bound].map(|share| metric.text(share));
-            format!(
-                "{name} is {value}{place}, but {} trials only prove {bound}; raise the trials",
-                thousands(trials as f64)
-            )
+            format!("{name} is {value}{place}, but {} trials only prove {bound}", thousands(trials as f64))
         }
+        Cause::Unsettled { value, doubt } => format!("{name} is {bound}{}{place} ({doubt})", with_unit(metric, value)),
         Cause::NeverEnded => format!("{name} never reached a finite value{place}"),
         Cause::UnfinishedTrials => format!("{name} was not reached in every trial{place}"),
         Cause::NotMeasured | Cause::Overloaded => format!("there is no value of {}{place}", metric.as_absent()),
         Cause::TooFewCommands { commands, needed } => {
             let [commands, needed] = [commands, needed].map(|count| thousands(count as f64));
-            format!("{name} needs {needed} commands, and there were {commands}{place}; raise run.duration")
+            format!("{name} needs {needed} commands, and the window had {commands}{place}")
         }
     }
 }

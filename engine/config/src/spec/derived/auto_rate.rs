@@ -48,7 +48,7 @@ pub fn without_auto_load(config: &str) -> String {
         let place = value.map(toml::Spanned::span).filter(|place| is_auto(&text[place.clone()]));
         drop(root);
         if let Some(place) = place {
-            text.replace_range(place, key.default.unwrap_or_default());
+            text.replace_range(place, key.start.or(key.default).unwrap_or_default());
         }
     }
     text

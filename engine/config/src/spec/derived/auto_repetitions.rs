@@ -1,6 +1,6 @@
 //! `run.repetitions = "auto"`: a run adds rounds until its answer is precise enough, or its time is spent.
 //!
-//! The first ten rounds run whatever the budget is. There are at most 1,000 rounds, and none are added after a point
+//! A run begins with ten rounds, unless the budget ends first. There are at most 1,000 rounds, and none are added after a point
 //! has failed. All points in a row of the answer are repeated together, so that changes in the machine's speed affect
 //! them equally, and a comparison between two rows repeats both. A resumed run gets a fresh budget.
 //!
@@ -12,29 +12,35 @@ use std::time::Duration;
 use serde_json::Value as Json;
 use toml::de::{DeTable, DeValue};
 
-use crate::spec::keys::value::{AUTO, Value};
+use crate::spec::keys::key::{MIN_ROUNDS, MINUTE};
+use crate::spec::keys::value::AUTO;
 use crate::spec::keys::{BUDGET, PRECISION, REPETITIONS};
+use crate::spec::settings::point::{Point, Run};
 
-/// The conditions that end a run with `run.repetitions = "auto"`.
+/// The conditions that end the growth of windows and rounds.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct StoppingRule {
-    /// The share to within which each ratio must be known.
+    /// The share to within which each result and ratio must be known.
     pub precision: f64,
     /// The time since the start of the run after which no round is added.
     pub budget: Duration,
 }
 
 impl StoppingRule {
-    /// Reads the rule from the values of `run.repetitions`, `run.precision` and `run.budget`.
-    pub(in crate::spec) fn of([repetitions, precision, budget]: [&Value; 3]) -> Option<Self> {
-        (*repetitions == Value::Auto).then(|| Self { precision: precision.get(), budget: budget.duration() })
-    }
-
     /// Returns whether a resolved config has a rule.
     pub fn is_in_resolved(resolved: &Json) -> bool {
         resolved[REPETITIONS.section][REPETITIONS.name] == AUTO
     }
 }
+
+/// Returns the time that `run.budget = "auto"` gives to these points.
+pub(in crate::spec) fn auto_budget(points: &[Point], run: Run) -> Duration {
+    let rounds = (run.warmup + run.duration) * MIN_ROUNDS as u32;
+    let times = points.iter().map(|point| if point.is_simulated() { SIMULATED_POINT_BUDGET } else { rounds });
+    times.sum::<Duration>().max(MINUTE)
+}
+
+const SIMULATED_POINT_BUDGET: Duration = Duration::from_secs(10);
 
 /// Returns whether an override sets the number of repetitions, or a rule for it.
 pub fn is_of_repetitions(set: &str) -> bool {

@@ -1,6 +1,7 @@
 //! Properties of a point's load that follow from several keys, and loads that are refused.
 
 use quorumbench_node::load::preload::Preload;
+use quorumbench_node::load::stubs::STUB_BYTES;
 use quorumbench_node::settings::{OnConflict, OperationKind};
 
 use crate::spec::checks::conflict::Conflict;
@@ -57,12 +58,22 @@ impl Point {
     /// Returns the writes before the load; `None` for a store that begins empty.
     pub fn preload(&self) -> Option<Preload> {
         let keys = self.preloaded_keys();
-        (keys > 0).then(|| Preload { keys, payloads: self.payloads(), groups: self.cluster.groups })
+        (keys > 0).then(|| Preload {
+            keys,
+            payloads: self.payloads(),
+            groups: self.cluster.groups,
+            has_stubs: self.has_stub_values,
+        })
     }
 
     /// Estimates the memory of a key and its value in all replicas that have it.
     pub fn bytes_per_preloaded_key(&self) -> usize {
-        self.holders() * (ENTRY_BYTES + self.payloads().mean())
+        self.holders() * (ENTRY_BYTES + self.stored_value_bytes())
+    }
+
+    /// Returns the mean memory of a value in a replica.
+    pub fn stored_value_bytes(&self) -> usize {
+        if self.has_stub_values { STUB_BYTES } else { self.payloads().mean() }
     }
 
     /// Returns the number of replicas that have a key.

@@ -15,6 +15,7 @@ pub(super) mod places;
 pub(super) mod placing;
 mod protocol_config;
 pub mod relays;
+pub(super) mod room;
 pub(super) mod run_length;
 pub(crate) mod settling;
 pub(super) mod snapshots;

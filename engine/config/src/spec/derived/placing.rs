@@ -91,7 +91,7 @@ pub(in crate::spec) fn assume_clients(settings: &mut [Vec<Value>], is_given: imp
     let drafts = expand::expand(settings).unwrap_or_default();
     let places: Vec<usize> = drafts.iter().map(|draft| draft.point.client_places()).collect();
     let Some(&most) = places.iter().max() else { return };
-    if !is_given(&CLIENTS) {
+    if settings[keys::position(&CLIENTS)] == [Value::Auto] {
         let even = (most..=MAX_PLACES).find(|clients| places.iter().all(|&places| clients.is_multiple_of(places)));
         settings[keys::position(&CLIENTS)] = vec![Value::Count(even.unwrap_or(most) as u64)];
     }

@@ -1,13 +1,22 @@
-//! Lengthens a warm-up or a window that is too short for the round trip of a commit.
+//! The warm-up, window and repetitions that a run starts with, where the config leaves them open.
 
 use std::time::Duration;
 
-use quorumbench_node::settings::units::duration_text;
-
-use crate::spec::keys::{DURATION, WARMUP};
+use crate::spec::keys::key::{Draft, Key};
+use crate::spec::keys::value::Value;
+use crate::spec::keys::{self, BUDGET, DURATION, PRECISION, REPETITIONS, WARMUP};
+use crate::spec::metrics::Metric;
+use crate::spec::settings::names::Emulation;
 use crate::spec::settings::point::{Point, Run};
-use crate::text::{joined, time_text};
 
+/// The warm-up and the window of a round in real time. Many short rounds tell more about a machine's noise than a long one.
+const REAL_LENGTHS: [Duration; 2] = [Duration::from_millis(200), Duration::from_secs(1)];
+/// The same for a system, whose clusters take longer to start.
+const SYSTEM_LENGTHS: [Duration; 2] = [Duration::from_millis(500), Duration::from_secs(2)];
+/// The time that a window lasts at least after the last start or end of a fault.
+const AFTER_FAULTS: Duration = Duration::from_millis(500);
+/// The longest window of a point that waits for `run.until_answered`.
+const MAX_PACED_WINDOW: Duration = Duration::from_secs(60);
 /// The fewest round trips of a window.
 const MIN_WINDOW_ROUND_TRIPS: u32 = 10;
 /// The fewest whole round trips of a simulated warm-up.
@@ -39,31 +48,76 @@ impl Point {
     }
 }
 
+/// Returns the run that all points start with.
+pub(in crate::spec) fn first_run(asked: Run, points: &[Point], metrics: &[Metric]) -> Run {
+    let has_rounds = |point: &Point| point.cluster.protocol.orders() && !point.is_virtual() && !point.is_attached();
+    let [warmup, mut duration] = match points.iter().any(|point| point.cluster.protocol.is_system()) {
+        _ if !points.iter().all(has_rounds) => [asked.warmup, asked.duration],
+        true => SYSTEM_LENGTHS,
+        false => REAL_LENGTHS,
+    };
+    let has_faults = points.iter().all(|point| !point.faults().is_empty());
+    if has_faults && !metrics.is_empty() && metrics.iter().all(|metric| metric.is_of_faults()) {
+        duration = Duration::ZERO;
+    }
+    for fault in points.iter().flat_map(Point::faults) {
+        duration = duration.max(fault.at + fault.lasts.unwrap_or_default() + AFTER_FAULTS);
+    }
+    if points.iter().any(|point| point.until_answered.is_some()) {
+        duration = duration.max(MAX_PACED_WINDOW);
+    }
+    let run = Run {
+        warmup: if points[0].is_auto(&WARMUP) { warmup } else { asked.warmup },
+        duration: if points[0].is_auto(&DURATION) { duration } else { asked.duration },
+        ..asked
+    };
+    let far = points.iter().filter(|point| point.has_links());
+    let round_trip = far.map(|point| point.commit_round_trip(&|_, _| Duration::ZERO)).max().unwrap_or_default();
+    run.fitted(&points[0], round_trip, points.iter().any(|point| point.network.emulation == Emulation::Packets))
+}
+
+/// Gives one repetition to a config that sets none, unless further ones could change its answer.
+///
+/// A simulation without faults settles within one long window, and trials have their own count. A running cluster gets no more load
+/// than its user has asked for. In real time, a config that sets its duration has planned its time.
+pub(in crate::spec) fn assume_repetitions(
+    settings: &mut [Vec<Value>],
+    drafts: &mut [Draft],
+    has_slo: bool,
+    is_given: impl Fn(&Key) -> bool,
+) {
+    let wants_rounds = is_given(&PRECISION) || is_given(&BUDGET);
+    let needs_rounds = |Draft { point, .. }: &Draft| match () {
+        () if !point.has_load() || point.is_stream() => wants_rounds,
+        () if point.is_attached() || point.until_answered.is_some() => false,
+        () if point.is_virtual() => !point.faults().is_empty() || wants_rounds && !point.is_auto(&DURATION),
+        () => point.is_auto(&DURATION) || wants_rounds || has_slo && !point.faults().is_empty(),
+    };
+    if !is_given(&REPETITIONS) && !drafts.iter().any(needs_rounds) {
+        settings[keys::position(&REPETITIONS)] = vec![Value::Count(1)];
+        drafts.iter_mut().for_each(|draft| draft.run.repetitions = 1);
+    }
+}
+
 impl Run {
-    /// Returns the run with a warm-up and a window of several round trips.
+    /// Returns the run with a warm-up and a window of several round trips, as far as the point leaves them open.
     #[must_use]
-    pub fn fitted(self, round_trip: Duration, has_slow_start: bool) -> Self {
-        // Below that, the links are those of one data centre, and the work of the nodes counts as much.
-        if round_trip < Duration::from_millis(1) {
-            return self;
-        }
+    pub fn fitted(self, point: &Point, round_trip: Duration, has_slow_start: bool) -> Self {
         let whole_ms = |length: Duration| Duration::from_millis(length.as_nanos().div_ceil(1_000_000) as u64);
         let round_trips = if has_slow_start { MIN_REAL_WARMUP_ROUND_TRIPS } else { MIN_WARMUP_ROUND_TRIPS };
         // A closed loop gets its responses in bursts, a round trip apart. The window begins and ends between two of them.
         let warmup = whole_ms(round_trips * round_trip + round_trip / 2);
-        let duration = whole_ms(MIN_WINDOW_ROUND_TRIPS * round_trip);
-        Self { warmup: self.warmup.max(warmup), duration: self.duration.max(duration), ..self }
+        self.at_least(point, warmup, whole_ms(MIN_WINDOW_ROUND_TRIPS * round_trip))
     }
 
-    /// Returns the note for a run that was `fitted` to a round trip; `None` if it was long enough.
-    pub fn note_on(self, fitted: Self, round_trip: Duration) -> Option<String> {
-        let lengths = [(&WARMUP, self.warmup, fitted.warmup), (&DURATION, self.duration, fitted.duration)];
-        let raised = lengths.into_iter().filter(|(_, before, after)| after > before);
-        let raised: Vec<_> = raised.map(|(key, _, after)| format!("{key} to {}", duration_text(after))).collect();
-        (!raised.is_empty()).then(|| {
-            let round_trip = time_text(round_trip.as_nanos() as f64);
-            format!("a commit spends {round_trip} on the network, which raises {}", joined(&raised, "and"))
-        })
+    /// Returns the run with at least this warm-up and window, as far as the point leaves them open.
+    #[must_use]
+    pub fn at_least(self, point: &Point, warmup: Duration, duration: Duration) -> Self {
+        Self {
+            warmup: if point.is_auto(&WARMUP) { self.warmup.max(warmup) } else { self.warmup },
+            duration: if point.is_auto(&DURATION) { self.duration.max(duration) } else { self.duration },
+            ..self
+        }
     }
 }
 
@@ -72,23 +126,49 @@ mod tests {
     use super::*;
     use crate::spec::Spec;
 
-    fn lengths_ms(settings: &str) -> ([u128; 2], bool) {
-        let text = format!("name = 'x'\nrun = {{ warmup = '25ms', duration = '50ms' }}\n{settings}");
-        let spec = Spec::parse(&text, "x.toml", &[]).unwrap_or_else(|error| panic!("{error}"));
+    fn spec(settings: &str) -> Spec {
+        let spec = Spec::parse(&format!("name = 'x'\n{settings}"), "x.toml", &[]).unwrap_or_else(|it| panic!("{it}"));
         let stored = Spec::from_resolved(&spec.resolved(), "manifest.json").expect("it reads back");
         assert_eq!(stored.run(), spec.run(), "a resumed run is as long");
-        let is_noted = spec.note().is_some_and(|note| note.contains("`run.duration` to"));
-        ([spec.run().warmup, spec.run().duration].map(|length: Duration| length.as_millis()), is_noted)
+        spec
+    }
+
+    fn lengths_ms(settings: &str) -> [u128; 2] {
+        let run = spec(settings).run();
+        [run.warmup, run.duration].map(|length| length.as_millis())
     }
 
     #[test]
     fn a_run_lasts_several_round_trips_of_its_slowest_commit() {
         let sim = |network: &str| lengths_ms(&format!("cluster.transport = 'sim'\nnetwork = {{ {network} }}"));
-        assert_eq!(sim("delay = '1ms'"), ([25, 50], false));
-        assert_eq!(sim("delay = ['1ms', '30ms'], client_delay = '5ms'"), ([315, 700], true));
+        assert_eq!(sim("delay = '1ms'"), [1000, 5000]);
+        assert_eq!(sim("delay = ['1ms', '300ms'], client_delay = '50ms'"), [3150, 7000]);
         // The quorum does not need region c.
-        assert_eq!(sim("round_trips = 'a-b 20ms, a-c 90ms, b-c 90ms', client_delay = '0s'"), ([90, 200], true));
-        let packets = "network = { emulation = 'packets', delay = '30ms', client_delay = '5ms' }";
-        assert_eq!(lengths_ms(packets), ([595, 700], true));
+        assert_eq!(sim("round_trips = 'a-b 600ms, a-c 900ms, b-c 900ms', client_delay = '0s'"), [2700, 6000]);
+        assert_eq!(
+            lengths_ms("network = { emulation = 'packets', delay = '60ms', client_delay = '10ms' }"),
+            [1190, 1400]
+        );
+    }
+
+    #[test]
+    fn lengths_that_a_config_sets_are_never_changed() {
+        let far = "cluster.transport = 'sim'\nnetwork = { delay = '300ms', client_delay = '50ms' }";
+        assert_eq!(lengths_ms(&format!("{far}\nrun.warmup = '25ms'")), [25, 7000]);
+        assert_eq!(lengths_ms(&format!("{far}\nrun.duration = '50ms'")), [3150, 50]);
+    }
+
+    #[test]
+    fn an_open_window_holds_all_faults() {
+        assert_eq!(lengths_ms("[[faults]]\nat = '8s'\nkind = 'pause'\nfor = '2s'"), [200, 10_500]);
+    }
+
+    #[test]
+    fn only_a_config_whose_answer_needs_rounds_gets_them() {
+        const FAULT: &str = "[[faults]]\nat = '1s'\nkind = 'kill'";
+        let has_rounds = |settings: &str| spec(settings).stopping_rule().is_some();
+        assert!(has_rounds("") && !has_rounds("run.duration = '5s'") && !has_rounds("run.repetitions = 3"));
+        assert!(!has_rounds("cluster.transport = 'sim'") && has_rounds(&format!("cluster.transport = 'sim'\n{FAULT}")));
+        assert!(has_rounds(&format!("run.duration = '5s'\nquestion.slo = 'downtime<1s'\n{FAULT}")));
     }
 }

@@ -87,7 +87,13 @@ impl Point {
 
     /// Returns the time after which a client resends an unanswered command. A system's own client waits for an error instead.
     pub fn resend_time(&self) -> Duration {
-        if self.routing() == Routing::Leader { self.load.resend } else { DAY }
+        // A baseline answers no probes, and in a simulation without faults it loses nothing.
+        let loses_nothing = self.cluster.protocol.is_baseline() && self.is_virtual() && self.faults().is_empty();
+        if self.routing() != Routing::Leader || loses_nothing && self.is_auto(&keys::RESEND) {
+            DAY
+        } else {
+            self.load.resend
+        }
     }
 
     /// Returns the prefix below which the run stays, without a slash at its end.

@@ -44,7 +44,7 @@ pub(in crate::spec) fn is_among(transports: &[Value]) -> bool {
 /// Explains why this user cannot have a ring for each node of the largest cluster; probes once for each size.
 pub(in crate::spec) fn missing(settings: &[Vec<Value>]) -> Option<String> {
     static MISSING: Mutex<BTreeMap<[usize; 2], Option<String>>> = Mutex::new(BTreeMap::new());
-    let most = |key| settings[keys::position(key)].iter().map(Value::count).max().unwrap_or_default();
+    let most = |key| settings[keys::position(key)].iter().filter_map(Value::get::<Option<usize>>).max().unwrap_or(1);
     let size = [most(&keys::REPLICAS).max(most(&keys::HOSTS)), most(&keys::CLIENTS)];
     let look = || uring::probe_mesh(size[0], size[1]).err().map(|error| error.to_string());
     MISSING.lock().entry(size).or_insert_with(look).clone()

@@ -6,7 +6,6 @@ use quorumbench_node::replica::node::LeaderBatching;
 use quorumbench_protocols::Head;
 
 use crate::spec::keys::key::{BATCH_BYTES, Draft, MAX_SLOTS};
-use crate::spec::keys::value::Value;
 use crate::spec::keys::{COMMAND, CORES, OUTSTANDING};
 use crate::spec::settings::names::{Durability, MachineName};
 use crate::spec::settings::point::{Arrival, Batch, Point};
@@ -18,15 +17,22 @@ pub const PARTIAL_BATCHES: usize = 64;
 impl Point {
     /// Returns the load of a closed loop if the config leaves it open.
     pub fn chosen_outstanding(&self) -> Option<usize> {
-        (self.coordinate(&OUTSTANDING) == Some(&Value::Auto)).then(|| self.max_in_flight())
+        self.is_auto(&OUTSTANDING).then(|| self.max_in_flight())
     }
 
-    /// Chooses a closed loop's load if the config leaves it open. Far more would only queue, and leave the CPU caches.
+    /// Chooses the first load of a closed loop if the config leaves it open. Far more would only queue, and leave the CPU caches.
     ///
     /// Each core gets the largest power of two of full batches that fit into 768 KiB, but at least 32 batches. That is
     /// 4,096 commands of 16 bytes with one per batch, and 32,768 with 64 per batch.
     pub(in crate::spec) fn settle_outstanding(&mut self) {
         if self.chosen_outstanding().is_none() {
+            return;
+        }
+        if self.cluster.protocol.is_system() {
+            // A running cluster keeps the key's start value, since nothing grows there.
+            if !self.is_attached() {
+                self.load.arrival.set_outstanding(FIRST_SYSTEM_OUTSTANDING.max(self.load.clients));
+            }
             return;
         }
         let per_batch = self.full_batch();
@@ -72,6 +78,29 @@ impl Point {
         self.has_auto_window = true;
     }
 
+    /// Chooses the window again after the commands in flight have grown, if the config leaves it open.
+    pub(super) fn settle_window_anew(&mut self) {
+        if self.has_auto_window {
+            self.batch.window = 0;
+            self.settle_window();
+            if self.faults().is_empty() {
+                self.shorten_window();
+            }
+        }
+    }
+
+    fn shorten_window(&mut self) {
+        let protocol = self.cluster.protocol;
+        let is_bound_by_cpu = self.runs_locally() && !self.has_links() && self.storage.durability == Durability::None;
+        let has_queue = protocol.has_leader() && protocol.info().uses_transports && !self.limits_load();
+        // A longer backlog than the largest window might not fit into that queue.
+        let fits_queue = self.max_in_flight().div_ceil(self.full_batch()) <= MAX_SLOTS && !self.batches_at_leader();
+        if self.has_auto_window && is_bound_by_cpu && has_queue && fits_queue {
+            let slots = MAX_CACHED_SLOTS * self.cluster.cores / usize::from(self.cluster.groups);
+            self.batch.window = self.batch.window.min(slots.max(self.load.clients * PARTIAL_BATCHES));
+        }
+    }
+
     /// Returns the number of writes of the mean size that fill a batch.
     pub fn full_batch(&self) -> usize {
         (self.batch.bytes.saturating_sub(Batch::HEADER_BYTES) / self.command_bytes()).clamp(1, self.batch.commands)
@@ -103,20 +132,11 @@ pub(in crate::spec) fn lay(drafts: &mut [Draft]) {
     if drafts.iter().any(|draft| !draft.point.faults().is_empty()) {
         return;
     }
-    for Draft { point, .. } in drafts {
-        let protocol = point.cluster.protocol;
-        let is_bound_by_cpu =
-            point.runs_locally() && !point.has_links() && point.storage.durability == Durability::None;
-        let has_queue = protocol.has_leader() && protocol.info().uses_transports && !point.limits_load();
-        // A longer backlog than the largest window might not fit into that queue.
-        let fits_queue = point.max_in_flight().div_ceil(point.full_batch()) <= MAX_SLOTS && !point.batches_at_leader();
-        if point.has_auto_window && is_bound_by_cpu && has_queue && fits_queue {
-            let slots = MAX_CACHED_SLOTS * point.cluster.cores / usize::from(point.cluster.groups);
-            point.batch.window = point.batch.window.min(slots.max(point.load.clients * PARTIAL_BATCHES));
-        }
-    }
+    drafts.iter_mut().for_each(|draft| draft.point.shorten_window());
 }
 
+/// The commands in flight that a started system's closed loop begins with. Each may need a connection.
+const FIRST_SYSTEM_OUTSTANDING: usize = 128;
 /// The slots in flight on one core beyond which throughput falls, with small commands and 1 MiB of L2 cache.
 const MAX_CACHED_SLOTS: usize = 2048;
 /// The most bytes of the frames that saturate one core over loopback, unless they are fewer than [`MIN_SATURATING_BATCHES`].

@@ -150,6 +150,10 @@ fn by_itself(setting: &Setting<'_>) -> Option<Wrong> {
             let complaint = Complaint::new(format!("{EVERY} without {FOR}: a fault without an end cannot repeat"));
             Some((&EVERY, complaint.help(format!("set {FOR} to less than {EVERY}"))))
         }
+        () if has(&EVERY) && setting.first().lasts_until_served => {
+            let complaint = Complaint::new(format!("{EVERY} with {FOR} \"auto\", which may last longer"));
+            Some((&EVERY, complaint.help(format!("set {FOR} to less than {EVERY}"))))
+        }
         () if has(&EVERY) && every <= lasts => {
             let [every, lasts] = [every, lasts].map(duration_text);
             let complaint = Complaint::new(format!("{EVERY} {every} is not above {FOR} {lasts}"));
@@ -173,7 +177,8 @@ const LONGEST: Duration = Duration::from_secs(3600);
 fn in_window(setting: &Setting<'_>, run: Run) -> Option<Wrong> {
     let fault = setting.first();
     let (every, times) = setting.repeats();
-    let (duration, text) = (run.duration, duration_text(run.duration));
+    let duration = if setting.point.is_auto(&DURATION) { LONGEST } else { run.duration };
+    let text = duration_text(duration);
     if duration > LONGEST {
         let complaint = Complaint::new(format!("a fault in a window of {DURATION} {text}"));
         return Some((&AT, complaint.help(format!("with faults it is at most {}", duration_text(LONGEST)))));

@@ -23,4 +23,16 @@ impl Point {
     pub fn faults(&self) -> &[Fault] {
         &self.faults
     }
+
+    /// Returns the point as a probe measures it: without faults, and for a fixed time.
+    #[must_use]
+    pub fn without_faults(&self) -> Self {
+        Self { faults: Vec::new(), until_answered: None, ..self.clone() }
+    }
+
+    /// Undoes [`without_faults`](Self::without_faults).
+    #[must_use]
+    pub fn with_faults_of(self, original: &Self) -> Self {
+        Self { faults: original.faults.clone(), until_answered: original.until_answered, ..self }
+    }
 }

@@ -12,8 +12,7 @@ pub(super) fn by_itself(setting: &Setting<'_>) -> Option<Wrong> {
         setting.nodes(&FROM),
         Target::Leader | Target::Follower | Target::Id(_) | Target::Several(Nodes::Clients)
     );
-    let outlasts =
-        setting.value(&RAMP).zip(setting.value(&FOR)).is_some_and(|(ramp, lasts)| ramp.duration() > lasts.duration());
+    let outlasts = setting.value(&RAMP).zip(setting.first().lasts).is_some_and(|(ramp, lasts)| ramp.duration() > lasts);
     let (key, wrong, help) = match kind {
         FaultName::Cut if !has(&FROM) && !has(&TO) => {
             (&KIND, format!("without {FROM} or {TO}"), "for example `from = \"leader\"` and `to = \"follower\"`")

@@ -41,7 +41,9 @@ impl Setting<'_> {
         } else {
             Target::Several(Nodes::Clients)
         };
-        Fault { at: self.row.get(&AT).expect("it was checked"), kind: self.kind(), target, lasts: self.row.get(&FOR) }
+        let lasts_until_served = self.value(&FOR) == Some(&Value::Auto);
+        let lasts = if lasts_until_served { Some(MIN_AUTO_LENGTH) } else { self.row.get(&FOR) };
+        Fault { at: self.row.get(&AT).expect("it was checked"), kind: self.kind(), target, lasts, lasts_until_served }
     }
 
     fn kind(&self) -> FaultKind {
@@ -88,6 +90,8 @@ pub(super) const EVERY_REPLICA: &str = "replicas";
 pub(super) const ANY: &str = "any";
 const END: Kind = Kind::Target(&[LEADER, FOLLOWER, EVERY_REPLICA, CLIENTS, ANY]);
 
+/// The least that a fault with `for = "auto"` lasts.
+const MIN_AUTO_LENGTH: Duration = Duration::from_millis(200);
 const MILLISECOND: Duration = Duration::from_millis(1);
 
 keys_of_list! { "faults":
@@ -105,8 +109,8 @@ keys_of_list! { "faults":
         "the other end of the links");
     ONE_WAY = axis("one_way", Kind::Switch, "true",
         "true to leave the direction from `to` back to `from` intact");
-    FOR = axis("for", key::duration(MILLISECOND, DAY), "3s",
-        "the duration, after which the fault is undone");
+    FOR = axis_or_auto("for", key::duration(MILLISECOND, DAY), "3s",
+        "the duration, after which the fault is undone; auto undoes it once the cluster serves again without its target");
     EXTRA = axis("extra", key::duration(Duration::from_micros(1), MINUTE), "10ms",
         "additional delay of a disk or a link");
     FACTOR = axis("factor", Kind::Number { min: 0.001, max: 1000.0 }, "10",

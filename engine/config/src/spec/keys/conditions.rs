@@ -60,6 +60,8 @@ pub(crate) const WITH_LEADER_DISK: Condition = when(&DURABILITY, Names(|name| na
     .or(&TRANSPORT, Name(TransportName::Sim.name()))
     .within(&WITH_OWN_LEADER);
 pub(crate) const WITH_SYNCS: Condition = when(&DURABILITY, Name(Durability::Fsync.name()));
+pub(crate) const WITH_AUTO_LENGTH: Condition =
+    when(&super::REPETITIONS, super::condition::Allows::Auto).or(&super::DURATION, super::condition::Allows::Auto);
 pub(crate) const WITH_GROUPS: Condition = when(&GROUPS, AboveDefault);
 pub(crate) const WITH_OPEN_LOOP: Condition = when(&ARRIVAL, Names(|name| name != ArrivalName::Closed.name()));
 pub(crate) const WITH_SHEDDING: Condition = when(

@@ -7,7 +7,7 @@ use std::time::Duration;
 use serde_json::{Value as Json, json};
 
 use crate::spec::keys::condition::{Allows, Condition, when};
-use crate::spec::keys::value::{Kind, Value};
+use crate::spec::keys::value::{AUTO, Kind, Value};
 use crate::spec::parsing::error::{Complaint, Source, SpecError};
 use crate::spec::settings::point::{Point, Run, blank};
 use crate::spec::settings::protocol::ProtocolName;
@@ -26,6 +26,8 @@ pub struct Key {
     pub kind: Kind,
     /// Default, without quotes; `None` for a required key.
     pub default: Option<&'static str>,
+    /// The value from which the default `auto` starts, if a run finds the value that it stands for.
+    pub start: Option<&'static str>,
     /// Allows a list of values, which makes the key an axis of the experiment.
     pub axis: bool,
     /// Documentation, in one line.
@@ -48,9 +50,30 @@ pub struct Key {
     pub is_of_streams: bool,
     /// Overrides the rule for its section: true for a condition that users are given, false for a setting that they choose.
     pub is_given: Option<bool>,
+    /// True if it sets up the measurement, like all keys of `[run]`.
+    pub is_instrument: bool,
     pub condition: Option<Condition>,
     /// Stores a value in the field that the engine reads.
     pub apply: fn(&mut Draft, &Value),
+}
+
+/// The thing that a key describes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Subject {
+    System,
+    Workload,
+    /// The measurement itself. No reported result may depend on such a key unless the config sets it.
+    Instrument,
+}
+
+impl Subject {
+    pub const fn name(self) -> &'static str {
+        match self {
+            Self::System => "system",
+            Self::Workload => "workload",
+            Self::Instrument => "instrument",
+        }
+    }
 }
 
 impl Key {
@@ -82,6 +105,17 @@ impl Key {
         self.is_given.unwrap_or(is_usually_given || is_of_watches)
     }
 
+    pub fn subject(&self) -> Subject {
+        match self.section {
+            _ if self.is_instrument => Subject::Instrument,
+            "" | "run" | "question" => Subject::Instrument,
+            "load" | "faults" | "replication" => Subject::Workload,
+            "cluster" | "network" | "cost" => Subject::System,
+            _ if self.is_given() => Subject::Workload,
+            _ => Subject::System,
+        }
+    }
+
     /// Returns whether the key names nodes of a fault. Such a key takes a region or several ids too.
     pub(in crate::spec) fn takes_several_nodes(&self) -> bool {
         matches!(self.kind, Kind::Target(_)) && self.axis
@@ -105,12 +139,14 @@ impl Key {
     }
 
     pub(in crate::spec) fn apply(&self, draft: &mut Draft, value: &Value) {
+        // Until a run has found the values, the point has the one from which it starts.
+        let is_open = *value == Value::Auto && (self.takes_auto && self.axis || self.start.is_some());
+        let start = if is_open { self.start_value() } else { None };
+        let value = start.as_ref().unwrap_or(value);
         if self.is_own && draft.point.cluster.protocol.name() == self.section {
             draft.point.settings = std::mem::take(&mut draft.point.settings).with(self.name, value.to_setting());
         }
-        // Until a run has found the values, the point has the default.
-        let stand_in = (self.takes_auto && self.axis && *value == Value::Auto).then(|| self.default_value()).flatten();
-        (self.apply)(draft, stand_in.as_ref().unwrap_or(value));
+        (self.apply)(draft, value);
     }
 
     /// Gives the key an effect only where the earlier `key` has one of these values.
@@ -175,6 +211,18 @@ impl Key {
         Self { takes_auto: true, ..self }
     }
 
+    /// Makes `auto` the default, which starts from the value that the key was created with.
+    #[must_use]
+    pub const fn auto_by_default(self) -> Self {
+        Self { takes_auto: true, start: self.default, default: Some(AUTO), ..self }
+    }
+
+    /// Marks a key that sets up the measurement, and describes neither the system nor its workload.
+    #[must_use]
+    pub const fn instrument(self) -> Self {
+        Self { is_instrument: true, ..self }
+    }
+
     pub(crate) const fn or_listed_auto(self) -> Self {
         Self { takes_auto: true, lists_auto: true, ..self }
     }
@@ -230,6 +278,7 @@ pub const fn key(name: &'static str, kind: Kind, default: &'static str) -> Key {
         coordinate: name,
         kind,
         default: Some(default),
+        start: None,
         axis: false,
         doc: "",
         usual_name: None,
@@ -241,6 +290,7 @@ pub const fn key(name: &'static str, kind: Kind, default: &'static str) -> Key {
         needs_commands: true,
         is_of_streams: false,
         is_given: None,
+        is_instrument: false,
         condition: None,
         apply: |_, _| (),
     }
@@ -249,6 +299,11 @@ pub const fn key(name: &'static str, kind: Kind, default: &'static str) -> Key {
 /// Creates a key that may have a list of values.
 pub const fn axis(name: &'static str, kind: Kind, default: &'static str) -> Key {
     Key { axis: true, ..key(name, kind, default) }
+}
+
+/// Creates an axis that also takes `auto`.
+pub(in crate::spec) const fn axis_or_auto(name: &'static str, kind: Kind, default: &'static str) -> Key {
+    axis(name, kind, default).or_auto()
 }
 
 pub const fn count(min: u64, max: u64) -> Kind {
@@ -283,7 +338,7 @@ pub use table;
 /// Most points of an experiment. A longer expansion is probably a mistake in a list.
 pub(in crate::spec) const MAX_POINTS: usize = 10_000;
 
-/// Fewest rounds of `run.repetitions = "auto"`. Fewer tell too little about the noise.
+/// The rounds that `run.repetitions = "auto"` begins with. Fewer tell too little about the noise.
 pub const MIN_ROUNDS: usize = 10;
 /// Most repetitions of a point.
 pub const MAX_ROUNDS: usize = 1000;

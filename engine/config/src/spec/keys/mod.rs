@@ -20,14 +20,14 @@ use serde_json::{Map, Value as Json};
 
 use crate::installed::Installed;
 use crate::spec::derived::congestion;
-use crate::spec::keys::condition::Allows::{Auto, Name, Names};
+use crate::spec::keys::condition::Allows::{Name, Names};
 use crate::spec::keys::conditions::{
-    WITH_BYZANTINE, WITH_CLIENT_LINKS, WITH_CLOSED_LOOP, WITH_COMMIT_NOTICE, WITH_DISCONNECTS, WITH_DISK,
-    WITH_ELECTIONS, WITH_ENCRYPTION, WITH_GROUPS, WITH_HOSTS, WITH_JITTER, WITH_KV, WITH_LEADER, WITH_LEADER_DISK,
-    WITH_LEADER_READS, WITH_LEARNERS, WITH_LOG, WITH_LOSS, WITH_NODE_LINKS, WITH_NODE_SOCKETS, WITH_OPEN_LOOP,
-    WITH_OWN_LEADER, WITH_PACKETS, WITH_PROPOSERS, WITH_QUIC, WITH_QUORUMS, WITH_REAL_LINKS, WITH_REAL_TIME,
-    WITH_REGIONS, WITH_RELAYS, WITH_REORDER, WITH_SEND_BUFFER, WITH_SHEDDING, WITH_SOCKETS, WITH_STREAMS, WITH_SYNCS,
-    WITH_TCP, WITH_TRIALS, WITH_URING, WITH_VIRTUAL_LINKS, WITH_VIRTUAL_TIME,
+    WITH_AUTO_LENGTH, WITH_BYZANTINE, WITH_CLIENT_LINKS, WITH_CLOSED_LOOP, WITH_COMMIT_NOTICE, WITH_DISCONNECTS,
+    WITH_DISK, WITH_ELECTIONS, WITH_ENCRYPTION, WITH_GROUPS, WITH_HOSTS, WITH_JITTER, WITH_KV, WITH_LEADER,
+    WITH_LEADER_DISK, WITH_LEADER_READS, WITH_LEARNERS, WITH_LOG, WITH_LOSS, WITH_NODE_LINKS, WITH_NODE_SOCKETS,
+    WITH_OPEN_LOOP, WITH_OWN_LEADER, WITH_PACKETS, WITH_PROPOSERS, WITH_QUIC, WITH_QUORUMS, WITH_REAL_LINKS,
+    WITH_REAL_TIME, WITH_REGIONS, WITH_RELAYS, WITH_REORDER, WITH_SEND_BUFFER, WITH_SHEDDING, WITH_SOCKETS,
+    WITH_STREAMS, WITH_SYNCS, WITH_TCP, WITH_TRIALS, WITH_URING, WITH_VIRTUAL_LINKS, WITH_VIRTUAL_TIME,
 };
 use crate::spec::keys::key::{
     BATCH_BYTES, BATCH_COMMANDS, DAY, HOUR, Key, MAX_ROUNDS, MAX_SLOTS, MIN_ROUNDS, MINUTE, SECOND, axis, count,
@@ -69,7 +69,8 @@ fn is_left_open(coordinate: &str, value: &Value) -> bool {
     coordinate == WINDOW.coordinate && *value == Value::Count(0)
         || coordinate == CONGESTION.coordinate && matches!(value, Value::Label(name) if name == AUTO)
         || [QUIC_CONGESTION.coordinate, CLIENT_LOSS.coordinate].contains(&coordinate) && *value == Value::Auto
-        || [GROUPS.coordinate, OUTSTANDING.coordinate].contains(&coordinate) && *value == Value::Auto
+        || coordinate == GROUPS.coordinate && *value == Value::Auto
+        || *value == Value::Auto && point_keys().iter().any(|key| key.coordinate == coordinate && key.start.is_some())
         || is(&PIN, Pin::Auto.name())
         || is(&PRELOAD, PreloadName::Auto.name())
         || is(&TRANSPORT, TCP.name)
@@ -79,7 +80,9 @@ fn is_left_open(coordinate: &str, value: &Value) -> bool {
 const SHARE: Kind = Kind::Number { min: 0.0, max: 1.0 };
 
 /// Most commands in flight. Each takes a slot of memory in its client.
-const IN_FLIGHT: u64 = 1 << 24;
+pub(in crate::spec) const IN_FLIGHT: u64 = 1 << 24;
+
+pub const MAX_CLIENTS: usize = 64;
 
 /// Most consensus groups. Each is a protocol node on every replica, and a session of every client.
 pub(in crate::spec) const MAX_GROUPS: u64 = 256;
@@ -231,11 +234,11 @@ table! {
         /// offered load, in commands or updates per second; auto chooses each curve's rates, up to and past its max throughput
         RATE = axis("rate", Kind::Number { min: 0.001, max: 1e9 }, "10_000").or_auto().only(WITH_OPEN_LOOP).with_streams()
             .applied_by(|to, value| to.point.load.arrival.set_rate(value.get()));
-        /// commands in flight, over all clients; auto for enough to saturate a cluster on one machine
-        OUTSTANDING = axis("outstanding", count(1, IN_FLIGHT), "1024").or_auto().only(WITH_CLOSED_LOOP)
+        /// commands in flight, over all clients; auto raises them until throughput no longer rises
+        OUTSTANDING = axis("outstanding", count(1, IN_FLIGHT), "1024").auto_by_default().instrument().only(WITH_CLOSED_LOOP)
             .applied_by(|to, value| to.point.load.arrival.set_outstanding(value.count()));
-        /// client threads
-        CLIENTS = axis("clients", count(1, 64), "1") => load.clients;
+        /// client threads; auto for one, and more while they are the bottleneck
+        CLIENTS = axis("clients", count(1, MAX_CLIENTS as u64), "1").auto_by_default().instrument() => load.clients;
         /// a workload of YCSB, which decides the payload, the keys and the share of each operation
         YCSB = axis("ycsb", Kind::Ycsb, "off").only(WITH_KV)
             .applied_by(|to, value| to.point.load.is_ycsb = *value != Value::Off);
@@ -260,14 +263,14 @@ table! {
         /// whether all keys are written before the warm-up
         PRELOAD = axis("preload", Kind::Choice(PreloadName::CHOICES), "auto").only(WITH_KV) => load.preload;
         /// most bytes that preloading may take in all replicas together; auto for 4 GiB, and for less in a system
-        PRELOAD_LIMIT = key("preload_limit", size(1, 1 << 50), "auto").or_auto().only(WITH_KV) => load.preload_limit;
-        /// time without a response after which a client sends a command again
-        RESEND = axis("resend", duration(Duration::from_millis(1), HOUR), "1s").chosen() => load.resend;
+        PRELOAD_LIMIT = key("preload_limit", size(1, 1 << 50), "auto").or_auto().instrument().only(WITH_KV) => load.preload_limit;
+        /// time without a response after which a client sends a command again, to model your own client; auto resends when there is evidence of a loss
+        RESEND = axis("resend", duration(Duration::from_millis(1), HOUR), "1s").auto_by_default().instrument().chosen() => load.resend;
         /// time after which a command times out, and its user sees an error; 0us for never
         CLIENT_TIMEOUT = axis("timeout", duration(Duration::ZERO, MINUTE), "0us").chosen().known_as("client_timeout")
             .applied_by(|to, value| to.point.load.timeout = Some(value.duration()).filter(|limit| !limit.is_zero()));
-        /// most commands in flight; those due beyond it are sent late, and counted
-        IN_FLIGHT_LIMIT = axis("in_flight_limit", count(1, IN_FLIGHT), "65536").chosen()
+        /// most commands in flight; those due beyond it are sent late, and counted; auto rises while it is the bottleneck
+        IN_FLIGHT_LIMIT = axis("in_flight_limit", count(1, IN_FLIGHT), "65536").auto_by_default().instrument().chosen()
             .only(WITH_OPEN_LOOP) => load.in_flight_limit;
     }
     "shedding" {
@@ -297,11 +300,11 @@ table! {
         PHASE2 = axis("phase2", Kind::Quorum { max: 63 }, "majority").only(WITH_QUORUMS) => quorum.phase2;
     }
     "run" {
-        /// duration of the load before the measurement
-        WARMUP = key("warmup", duration(Duration::ZERO, DAY), "1s").with_streams().of_family()
+        /// duration of the load before the measurement; auto for as long as the cluster needs to reach a steady state
+        WARMUP = key("warmup", duration(Duration::ZERO, DAY), "1s").auto_by_default().with_streams().of_family()
             .applied_by(|to, value| to.run.warmup = value.duration());
-        /// duration of the measurement
-        DURATION = key("duration", duration(Duration::from_millis(1), DAY), "5s").with_streams().of_family()
+        /// duration of the measurement; auto for as long as the results need to settle, and until the cluster has recovered from all faults
+        DURATION = key("duration", duration(Duration::from_millis(1), DAY), "5s").auto_by_default().with_streams().of_family()
             .applied_by(|to, value| to.run.duration = value.duration());
         /// completed commands that end the measurement early; a fault waits for as many to start or end; 0 for off
         UNTIL_ANSWERED = key("until_answered", count(0, i64::MAX as u64), "0")
@@ -310,13 +313,13 @@ table! {
         UNTIL_STOPPED = key("until_stopped", Kind::Switch, "false").of_family();
         /// how instructions are counted, in a simulation; auto if the question names a metric of instructions
         INSTRUCTIONS = key("instructions", Kind::Choice(CounterName::CHOICES), "off") => counter;
-        /// runs of each point, each on a fresh cluster, except in the searched curve of a started system; auto takes ten, and adds more until run.precision or run.budget is reached
-        REPETITIONS = key("repetitions", count(1, MAX_ROUNDS as u64), "1").or_auto().without_commands()
+        /// runs of each point, each on a fresh cluster, except in the searched curve of a started system; auto takes ten, and adds more until run.precision or run.budget is reached; if it is not set, one is taken wherever one is enough, and in real time if run.duration is set
+        REPETITIONS = key("repetitions", count(1, MAX_ROUNDS as u64), "auto").or_auto().without_commands()
             .applied_by(|to, value| to.run.repetitions = if *value == Value::Auto { MIN_ROUNDS } else { value.count() });
-        /// the relative precision that each ratio in the answer must reach, at 95 % confidence
-        PRECISION = key("precision", Kind::Number { min: 0.001, max: 0.5 }, "0.05").without_commands().when(&REPETITIONS, Auto);
-        /// the time since the start of the run after which no more rounds are added
-        BUDGET = key("budget", duration(Duration::ZERO, DAY), "1m").without_commands().when(&REPETITIONS, Auto);
+        /// the relative precision that the answer's results and ratios must reach, at 95 % confidence
+        PRECISION = key("precision", Kind::Number { min: 0.001, max: 0.5 }, "0.05").without_commands().only(WITH_AUTO_LENGTH);
+        /// the time after which a run stops lengthening its windows and adding rounds; auto for 10 s for each simulated point and ten rounds of the others, and at least 1 min
+        BUDGET = key("budget", duration(Duration::ZERO, DAY), "1m").auto_by_default().without_commands().only(WITH_AUTO_LENGTH);
         /// the seed of all randomness
         SEED = key("seed", count(0, i64::MAX as u64), "1").without_commands()
             .applied_by(|to, value| to.run.seed = value.get());

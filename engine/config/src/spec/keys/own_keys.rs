@@ -14,7 +14,7 @@ use crate::spec::settings::own::{OwnSetting, SettingForm};
 pub(in crate::spec) fn own_key(protocol: &'static str, setting: &OwnSetting, is_free: bool) -> Key {
     let OwnSetting { name, default, doc, form } = *setting;
     let kind = match form {
-        SettingForm::Axis | SettingForm::Single => {
+        SettingForm::Axis | SettingForm::Single | SettingForm::Pool => {
             kind_of(default).expect("a default is checked when it is registered")
         }
         SettingForm::Paths | SettingForm::Path | SettingForm::Words | SettingForm::WordLists => Kind::Folder,
@@ -26,15 +26,16 @@ pub(in crate::spec) fn own_key(protocol: &'static str, setting: &OwnSetting, is_
         _ => kind,
     };
     let default = unquoted(default).unwrap_or(default);
-    Key {
+    let key = Key {
         section: protocol,
         coordinate: if is_free { name } else { format!("{protocol}_{name}").leak() },
         doc,
-        axis: matches!(form, SettingForm::Axis | SettingForm::Paths | SettingForm::WordLists),
+        axis: matches!(form, SettingForm::Axis | SettingForm::Pool | SettingForm::Paths | SettingForm::WordLists),
         is_own: true,
         takes_words: matches!(form, SettingForm::Words | SettingForm::WordLists),
         ..axis(name, kind, default).only(WITH_COMMANDS)
-    }
+    };
+    if matches!(form, SettingForm::Pool) { key.auto_by_default().instrument() } else { key }
 }
 
 /// Returns the type that a default stands for; `None` if it has none that a key can take. A default in quotes is a text,

@@ -19,7 +19,12 @@ pub fn explanation(name: &str) -> Result<String, String> {
         .ok_or_else(|| unknown(&folded))?;
     let mut text = format!("{}: {}\n", key.full_label(), key.doc);
     let choices = choices(key).into_iter().map(|(name, purpose)| (format!("\"{name}\""), purpose.to_owned()));
-    let facts = [("default", Some(default(key))), ("values", Some(values(key))), ("needs", needs(key))];
+    let facts = [
+        ("default", Some(default(key))),
+        ("values", Some(values(key))),
+        ("needs", needs(key)),
+        ("describes", Some(format!("the {}", key.subject().name()))),
+    ];
     let facts = facts.into_iter().filter_map(|(name, text)| Some((name.to_owned(), text?)));
     let rows: Vec<_> = facts.chain(choices).collect();
     let width = rows.iter().map(|(name, _)| name.len()).max().unwrap_or_default();
@@ -77,7 +82,8 @@ pub fn page() -> String {
         for key in keys {
             let choices = choices(key).into_iter().map(|(name, purpose)| format!("<br>`{name}`: {purpose}"));
             let needs = needs(key).map(|needs| format!("<br>Needs {needs}."));
-            let meaning: String = std::iter::once(table_cell(key.doc)).chain(choices).chain(needs).collect();
+            let mark = if key.is_instrument { "*Instrument.* " } else { "" };
+            let meaning: String = [mark.into(), table_cell(key.doc)].into_iter().chain(choices).chain(needs).collect();
             let _ = writeln!(text, "| `{}` | {} | {} | {meaning} |", key.label(), default(key), values(key));
         }
     }
@@ -233,6 +239,9 @@ The keys of `[network]` and `[cost]` describe the machines of a [simulation](../
 In a real run, some keys of `[network]` set up [emulated links](../measure/links.md). `storage.durability` applies only to real runs.
 
 ## All keys
+
+A key describes the system, the workload or the *instrument*. The keys of `[run]`, and those marked *Instrument*, set up the measurement.
+Leave them out: a run [finds their values](../measure/settling.md), and never changes one that you set.
 
 It is an error to set a key that has no effect. If a `--set` makes a key of the file ineffective, the run only prints a note.
 

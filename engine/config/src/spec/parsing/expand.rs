@@ -416,7 +416,7 @@ pub(in crate::spec) fn idle(settings: &[Vec<Value>], is_overridden: impl Fn(&Key
     point_keys().iter().zip(settings).find_map(|(&key, values)| {
         let rules = hindrance(key, settings)?;
         let decides = rules.last()?.key;
-        let unset = key.default_value().is_some_and(|default| *values == [default]);
+        let unset = [key.default_value(), key.start_value()].into_iter().flatten().any(|usual| *values == [usual]);
         let passed_over = !is_overridden(key) && rules.iter().any(|rule| is_overridden(rule.key));
         (!passed_over && !unset).then(|| {
             let other = alternative(key, settings);

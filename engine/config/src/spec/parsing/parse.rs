@@ -2,7 +2,6 @@
 
 use std::collections::BTreeMap;
 use std::ops::Range;
-use std::time::Duration;
 
 use crate::sorting::{InsertAll, SharedSort};
 use crate::spec::checks::conflict::Conflict;
@@ -16,12 +15,12 @@ use crate::spec::parsing::logins;
 use crate::spec::parsing::question::Question;
 use crate::spec::parsing::tables::{self, Written};
 use crate::spec::parsing::ycsb::YcsbWorkload;
-use crate::spec::settings::names::{CounterName, Emulation};
+use crate::spec::settings::names::CounterName;
 use crate::spec::settings::point::Point;
 use crate::spec::{
     Spec, derived::auto_rate, derived::cores, derived::disks, derived::links, derived::load, derived::placing,
-    derived::systems, derived::threads, derived::window, derived::workloads, faults, parsing::environment,
-    parsing::expand, parsing::files, parsing::overrides, parsing::tune,
+    derived::room, derived::run_length, derived::systems, derived::threads, derived::window, derived::workloads,
+    faults, parsing::environment, parsing::expand, parsing::files, parsing::overrides, parsing::tune,
 };
 
 /// Valid values of a key, with the place of each.
@@ -78,7 +77,7 @@ pub(in crate::spec) fn read(
             Ok(())
         });
     }
-    let (Settings { values: settings, mut notes, mut ignored }, drafts) = loop {
+    let (Settings { values: mut settings, notes, mut ignored }, mut drafts) = loop {
         if mistakes.hide_settings() {
             return Err(mistakes.into_error(&document.file));
         }
@@ -112,12 +111,11 @@ pub(in crate::spec) fn read(
     };
     let links = rows(links, has_links, &links::LIST, &keys::DELAY);
     let disks = rows(disks, has_disks, &disks::LIST, &keys::SYNC);
+    let is_given = |key: &Key| given[keys::position(key)].is_some();
+    run_length::assume_repetitions(&mut settings, &mut drafts, !question.slo.is_empty(), is_given);
     let Draft { name, run: asked, .. } = drafts[0].clone();
     let points: Vec<Point> = drafts.into_iter().map(|draft| draft.point).collect();
-    let far = points.iter().filter(|point| point.has_links());
-    let round_trip = far.map(|point| point.commit_round_trip(&|_, _| Duration::ZERO)).max().unwrap_or_default();
-    let run = asked.fitted(round_trip, points.iter().any(|point| point.network.emulation == Emulation::Packets));
-    notes.extend(asked.note_on(run, round_trip));
+    let run = run_length::first_run(asked, &points, &question.metrics);
     Ok(Spec { name, run, points, chosen: None, faults, links, disks, tuned, question, settings, lists, notes, ignored })
 }
 
@@ -303,6 +301,7 @@ fn validate(
     }
     cores::lay(&mut drafts);
     threads::lay(&mut drafts);
+    drafts.iter_mut().for_each(|draft| room::lay(&mut draft.point));
     window::lay(&mut drafts);
     Ok(drafts)
 }

@@ -23,9 +23,17 @@ use crate::spec::settings::regions::{EVERY_REGION, MAX_PLACES, Regions, name_of,
 impl Key {
     /// Returns the default; `None` for a required key.
     pub fn default_value(&self) -> Option<Value> {
-        let text = self.default?;
+        Some(self.value_of(self.default?))
+    }
+
+    /// Returns the default, or the value from which it starts if a run finds it.
+    pub fn start_value(&self) -> Option<Value> {
+        Some(self.value_of(self.start.or(self.default)?))
+    }
+
+    fn value_of(&self, text: &'static str) -> Value {
         let written = if self.kind.is_verbatim() { DeValue::String(text.into()) } else { scalar(text) };
-        Some(Value::read(&written, self).expect("the table's defaults are in range"))
+        Value::read(&written, self).expect("the table's defaults are in range")
     }
 }
 

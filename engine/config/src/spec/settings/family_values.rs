@@ -16,6 +16,14 @@ impl Point {
         own.map_or_else(|| &DEFAULTS[key.coordinate], |(_, value)| value).get()
     }
 
+    /// Returns whether the config leaves a key at `auto`. The key is an axis, or has no field.
+    pub fn is_auto(&self, key: &Key) -> bool {
+        if key.axis {
+            return self.coordinate(key) == Some(&Value::Auto);
+        }
+        key.start.is_some() && self.family_values.iter().all(|(coordinate, _)| coordinate != key.coordinate)
+    }
+
     /// Sets the value that `get` returns for a key. The point's coordinates stay as they are.
     pub fn set(&mut self, key: &Key, value: Value) {
         assert!(key.is_of_family, "{key} is set in its field");
@@ -28,7 +36,7 @@ impl Point {
 static DEFAULTS: LazyLock<BTreeMap<&str, Value>> = LazyLock::new(|| {
     let mut defaults = BTreeMap::new();
     for key in built_in().into_iter().filter(|key| key.is_of_family) {
-        defaults.insert(key.coordinate, key.default_value().expect("a family's key has a default"));
+        defaults.insert(key.coordinate, key.start_value().expect("a family's key has a default"));
     }
     defaults
 });

@@ -19,6 +19,8 @@ pub enum SettingForm {
     Axis,
     /// A single value, with the type of its default.
     Single,
+    /// An axis of the size of the clients' pool of connections. It is `auto` by default, and starts from the setting's default.
+    Pool,
     /// An axis of paths.
     Paths,
     Path,

@@ -51,6 +51,18 @@ pub struct Point {
     /// Answers after which the window closes and faults go on; `None` if only the clock counts.
     #[serde(default)]
     pub until_answered: Option<u64>,
+    /// The longest time by which the window may outlast `run.duration`, until the cluster has recovered from its faults.
+    #[serde(skip)]
+    pub max_overtime: Duration,
+    /// True if the values of a simulated store are stubs, and padding stands for the rest of their bytes.
+    #[serde(default)]
+    pub has_stub_values: bool,
+    /// True if clients resend on evidence of a loss, and `load.resend` only times the move to another replica.
+    #[serde(default)]
+    pub resends_on_evidence: bool,
+    /// The connections of all drivers to a described system.
+    #[serde(default)]
+    pub driver_connections: usize,
     /// Assignment of nodes to threads.
     #[serde(default = "blank")]
     pub threads: ThreadsName,

@@ -9,7 +9,7 @@ use quorumbench_node::measure::Window;
 use quorumbench_protocols::Nanos;
 
 use super::faults::running::Cluster;
-use super::faults::{FaultPlan, Pacer, Progress};
+use super::faults::{FaultPlan, Pacer, Progress, RecoveryWatch};
 use super::nodes::client::max_drain;
 use super::real::sharing::{MachineTimes, MachineUse};
 use super::reports::control::{Begun, Phase};
@@ -19,10 +19,6 @@ pub const PATIENCE: Duration = Duration::from_secs(15);
 
 /// Time between two checks whether a cluster is ready, has had the answers that a point waits for, or has finished.
 const POLL_NS: u64 = 1_000_000;
-
-/// The shortest outage that lengthens a window, and the shortest time for which the window outlasts it.
-const MIN_OUTAGE: Duration = Duration::from_millis(500);
-const MIN_CATCH_UP: Duration = Duration::from_secs(2);
 
 /// Observations of the conductor.
 pub(super) struct Conducted {
@@ -50,7 +46,7 @@ pub(super) fn conduct(
     let from = load_from + run.warmup.as_nanos() as u64;
     let planned_end = from + run.duration.as_nanos() as u64;
     let may_overrun = !faults.is_empty() && point.until_answered.is_none();
-    let overtime_ns = if may_overrun { conductor.cluster.max_overtime().as_nanos() as u64 } else { 0 };
+    let overtime_ns = if may_overrun { point.max_overtime.as_nanos() as u64 } else { 0 };
     let window = Window { from, until: planned_end + overtime_ns };
     let mut begun = Begun { load_from, window, give_up_at: window.until + drain_limit_ns(point) };
     let pacer = Pacer::of(point, window, conductor.cluster.control());
@@ -62,7 +58,7 @@ pub(super) fn conduct(
     let mut is_cut_short = false;
     if pacer.is_some() || point.observes_faults() {
         is_cut_short = conductor.await_early_end(pacer, &mut plan, &mut begun)?;
-    } else if overtime_ns > 0 {
+    } else if overtime_ns > 0 || faults.iter().any(|fault| fault.lasts_until_served) {
         conductor.await_recovery(planned_end, &mut plan, &mut begun)?;
     }
     conductor.await_end(&mut plan, begun.window)?;
@@ -142,7 +138,7 @@ impl Conductor<'_> {
         Ok(is_cut_short)
     }
 
-    /// Shortens the window to its planned end. If an outage is in progress then, the window stays open until a while after that.
+    /// Injects the faults, and closes the window at its planned end, or after that as soon as nothing is pending.
     fn await_recovery(
         &mut self,
         planned_end: Nanos,
@@ -151,22 +147,13 @@ impl Conductor<'_> {
     ) -> Result<(), DriveError> {
         let latest = begun.window.until;
         let decide_at = Nanos(planned_end.0.saturating_sub(4 * self.cluster.lead_ns()));
-        let mut longest = Duration::ZERO;
+        let mut watch = RecoveryWatch::new(self.point, begun.window);
         self.wait(Phase::Measuring, &mut |cluster| {
             let now = cluster.now();
             plan.turn(now, cluster)?;
-            if now < decide_at {
-                return Ok(Some(decide_at.min(plan.next_at(now))));
-            }
-            let Some(outage) = cluster.outage().filter(|&outage| outage >= MIN_OUTAGE && now < latest) else {
-                return Ok(None);
-            };
-            longest = outage;
-            Ok(Some(latest.min(plan.next_at(now))))
+            let is_pending = watch.look(now, plan, cluster.control());
+            Ok((now < latest && (is_pending || now < decide_at)).then(|| latest.min(plan.next_at(now))))
         })?;
-        if !longest.is_zero() {
-            self.await_backlog(MIN_CATCH_UP.max(longest / 4), latest, plan)?;
-        }
         let until = planned_end.max(self.cluster.now() + self.cluster.lead_ns());
         if until < latest {
             begun.window.until = until;
@@ -174,30 +161,6 @@ impl Conductor<'_> {
             self.cluster.begin(*begun);
         }
         Ok(())
-    }
-
-    /// Waits at least for a time, and then until two seconds in a row complete about as many commands as are offered. More are the
-    /// backlog of an outage, and a single second with fewer may be a stall in the middle of it.
-    fn await_backlog(&mut self, at_least: Duration, latest: Nanos, plan: &mut FaultPlan) -> Result<(), DriveError> {
-        const SECOND_NS: u64 = 1_000_000_000;
-        let rate = self.point.load.arrival.rate();
-        let usual = rate.map_or(0.0..=f64::INFINITY, |rate| (rate / 2.0).floor()..=rate + 3.0 * rate.sqrt());
-        let mut usual_seconds = 0;
-        let earliest = self.cluster.now() + at_least.as_nanos() as u64;
-        let (mut count_at, mut count) = (self.cluster.now() + SECOND_NS, self.cluster.successes());
-        self.wait(Phase::Measuring, &mut |cluster| {
-            let now = cluster.now();
-            plan.turn(now, cluster)?;
-            if now >= count_at {
-                let before = std::mem::replace(&mut count, cluster.successes());
-                count_at = now + SECOND_NS;
-                usual_seconds = if usual.contains(&((count - before) as f64)) { usual_seconds + 1 } else { 0 };
-                if now >= earliest && usual_seconds >= 2 {
-                    return Ok(None);
-                }
-            }
-            Ok((now < latest).then_some(count_at.min(latest).min(plan.next_at(now))))
-        })
     }
 
     /// Injects the faults until the window closes.

@@ -19,7 +19,7 @@ use super::offer::Offer;
 use super::recovery::{Aftermath, Demand};
 use super::report::{FaultReport, gap_ns};
 use crate::cluster::faults::downtime::MIN_OTHER_OUTAGE_NS;
-use crate::cluster::reports::event::{Event, has_election, voters_up};
+use crate::cluster::reports::event::{Event, EventKind, has_election, voters_up};
 
 /// The measurements from which effects are found.
 pub struct Evidence<'a> {
@@ -79,6 +79,8 @@ impl Evidence<'_> {
             Effect {
                 outage: outages[index].clone(),
                 cut_off: self.outage(&cut_off[index]),
+                ended_by_restart: state.is_none_or(|state| state.is_quorum)
+                    && outages[index].as_ref().is_some_and(|outage| self.has_restart_ended(index, outage)),
                 expected_per_s: offered_per_s.or(baseline_per_s),
                 usual_p99_ns,
                 // More than an open loop offers is only the backlog of an outage.
@@ -99,10 +101,30 @@ impl Evidence<'_> {
         ((0..self.faults.len()).map(effect).collect(), together.filter_map(|waits| self.outage(waits)).collect())
     }
 
+    /// Returns whether a fault's target came back during its outage, and was the first to lead again.
+    fn has_restart_ended(&self, index: usize, outage: &Outage) -> bool {
+        let (fault, done) = &self.done[index];
+        let (Some(at), Some(restarted)) = (self.start(index), self.faults[index].until_ns) else { return false };
+        let end = (outage.at_ns + outage.length_ns).cast_signed();
+        let leads = |event: &&Event| event.kind == EventKind::Leader;
+        let before = self.events.iter().filter(leads).rfind(|event| event.at_ns < at.cast_signed());
+        let after = self.events.iter().filter(leads).find(|event| event.at_ns >= at.cast_signed());
+        let is_target = |event: &Event| done.hit.replicas.contains(event.node);
+        fault.kind.info().keeps_down
+            && self.point.cluster.protocol.has_leader()
+            && restarted < end
+            && !outage.lasted
+            && before.is_some_and(is_target)
+            && after.is_none_or(is_target)
+    }
+
     /// Returns the report of a fault with the times of recovery, and with its dip. Its gap leaves out the outages of faults at
     /// other times, and the `others`.
     pub(crate) fn with_recovery(&self, index: usize, effects: &[Effect], others: &[Outage]) -> FaultReport {
         let (mut report, effect) = (self.faults[index], &effects[index]);
+        if effect.ended_by_restart {
+            report.leader_ns = None;
+        }
         let of_others = effects.iter().enumerate().filter(|&(other, _)| !self.is_simultaneous(other, index));
         let foreign =
             of_others.filter_map(|(_, effect)| effect.outage.as_ref()).chain(others).filter(|it| it.of.is_empty());

@@ -32,6 +32,8 @@ pub struct ClusterReport {
     pub failure: Option<DriveError>,
     /// The longest wait of a client, or for a member. [`Self::faults`] finds it, if the point has a timeline.
     pub longest_wait_ns: u64,
+    /// The events of a simulation; 0 in real time.
+    pub simulated_events: u64,
 }
 
 impl ClusterReport {

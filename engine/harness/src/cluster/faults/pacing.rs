@@ -67,7 +67,7 @@ impl<'a> Pacer<'a> {
             self.counted_step = last_step;
             control.count_answers_from(now);
         }
-        if !self.can_answer(plan, &events) {
+        if !can_answer(self.point, plan, &events) {
             return Progress::OutOfService;
         }
         let has_recovered = stepped().all(|(fault, done)| has_recovered(fault, done, plan, &events));
@@ -82,23 +82,22 @@ impl<'a> Pacer<'a> {
         let is_reported = |event: &Event| event.node == node && event.kind.name() == name && event.at_ns >= ordered_ns;
         events.iter().any(is_reported) || is_held_up(node, done, plan)
     }
+}
 
-    /// Returns whether no fault is in progress, or the clients and enough voters for every quorum are known to be up.
-    fn can_answer(&self, plan: &FaultPlan, events: &[Event]) -> bool {
-        let quorums = self.point.quorums();
-        // A protocol whose members change has only majorities.
-        let largest = |voters| {
-            if voters == self.point.voters() { quorums.phase1().max(quorums.phase2()) } else { majority(voters) }
-        };
-        let has_quorum = voters_up(self.point, events)
-            .last()
-            .is_some_and(|state| state.is_quorum && state.voters.up >= largest(state.voters.of));
-        in_progress(plan).all(|(fault, done)| has_quorum && !hits_clients(fault, done))
-    }
+/// Returns whether no fault is in progress, or the clients and enough voters for every quorum are known to be up.
+pub(super) fn can_answer(point: &Point, plan: &FaultPlan, events: &[Event]) -> bool {
+    let quorums = point.quorums();
+    // A protocol whose members change has only majorities.
+    let largest =
+        |voters| if voters == point.voters() { quorums.phase1().max(quorums.phase2()) } else { majority(voters) };
+    let has_quorum = voters_up(point, events)
+        .last()
+        .is_some_and(|state| state.is_quorum && state.voters.up >= largest(state.voters.of));
+    in_progress(plan).all(|(fault, done)| has_quorum && !hits_clients(fault, done))
 }
 
 /// Returns whether a change of membership is committed, and the members that a fault left behind have caught up.
-fn has_recovered(fault: &Fault, done: &Done, plan: &FaultPlan, events: &[Event]) -> bool {
+pub(super) fn has_recovered(fault: &Fault, done: &Done, plan: &FaultPlan, events: &[Event]) -> bool {
     let is_its = |kind| matches!(kind, EventKind::CaughtUp { slot, .. } if Some(slot) == done.behind);
     let has_caught_up = |node| events.iter().any(|event| event.node == node && is_its(event.kind));
     let is_changing = matches!(fault.kind, FaultKind::Reconfigure { .. }) && done.ended.is_none();

@@ -142,6 +142,23 @@ impl FaultPlan {
         steps.iter_mut().for_each(|at| **at += delay_ns);
     }
 
+    /// Lists the faults in progress that end once the cluster serves again.
+    pub(super) fn open_ended(&self) -> impl Iterator<Item = (&Fault, &Done)> {
+        let open = self.ends.iter().take_while(|&&(at, _)| at == Nanos::NEVER);
+        open.map(|&(_, index)| (&self.faults[index], &self.done[index]))
+    }
+
+    /// Lets those faults end in the next turn.
+    pub(super) fn end_open_ended(&mut self, now: Nanos) {
+        self.ends.iter_mut().filter(|(at, _)| *at == Nanos::NEVER).for_each(|(at, _)| *at = now);
+        self.ends.shared_sort_by_key(|&end| Reverse(end));
+    }
+
+    /// Returns whether a fault is still to start, or to end at a known time.
+    pub(super) fn has_timed_steps(&self) -> bool {
+        !self.begins.is_empty() || self.ends.iter().any(|&(at, _)| at != Nanos::NEVER)
+    }
+
     /// Gives up the faults that have not begun.
     pub(crate) fn begin_no_more(&mut self) {
         self.begins.clear();
@@ -163,7 +180,7 @@ impl FaultPlan {
     }
 
     fn begin(&mut self, now: Nanos, index: usize, hit: Hit, cluster: &mut dyn FaultTarget) -> Result<(), DriveError> {
-        let Fault { kind, target, lasts, .. } = self.faults[index];
+        let Fault { kind, target, lasts, lasts_until_served, .. } = self.faults[index];
         let delivered = self.delivered(self.roster.members(), cluster).unwrap_or_default();
         let (voters, way_ns) = (self.point.first_cores(self.roster.voters), cluster.way_ns());
         self.done[index] = Done { hit, began: Some(now), way_ns, voters, delivered, ..Done::default() };
@@ -193,7 +210,9 @@ impl FaultPlan {
             _ => order(hit.replicas, Order::Fault { kind, on: true }, cluster),
         }
         if let Some(lasts) = lasts {
-            self.ends.push((now + lasts.as_nanos() as u64, index));
+            // In a point that waits for responses, each end of a fault does so anyway.
+            let waits = lasts_until_served && self.point.until_answered.is_none();
+            self.ends.push((if waits { Nanos::NEVER } else { now + lasts.as_nanos() as u64 }, index));
             self.ends.shared_sort_by_key(|&end| Reverse(end));
         }
         if kind == FaultKind::Restart { self.end(now, index, cluster) } else { Ok(()) }

@@ -64,22 +64,6 @@ pub trait Cluster: FaultTarget {
     /// A node has failed.
     fn check(&mut self) -> Result<(), DriveError>;
 
-    /// Returns the longest time by which an [outage](Self::outage) may lengthen the window. The timers of our own protocols are known,
-    /// so a config can give them enough time.
-    fn max_overtime(&self) -> Duration {
-        Duration::ZERO
-    }
-
-    /// Returns the length of the outage in progress, if the cluster may still end it by itself.
-    fn outage(&self) -> Option<Duration> {
-        None
-    }
-
-    /// Returns the number of commands that have succeeded, if the cluster may have [overtime](Self::max_overtime).
-    fn successes(&self) -> u64 {
-        0
-    }
-
     /// Returns the time at which an error has stopped the load, if the window up to then is still worth reporting.
     fn load_stopped_at(&self) -> Option<Nanos> {
         None

@@ -218,6 +218,9 @@ fn node<P: Protocol>(
         .with_min_snapshots(snapshots(point, id, true))
         .with_forwarding(point.cluster.entry == EntryName::Forward);
     *node.machine_mut() = machine(point.cluster.machine);
+    if let AnyMachine::Kv(store) = node.machine_mut() {
+        store.has_stubs = point.has_stub_values;
+    }
     node.relaying = relaying(point, id, group).map(Box::new);
     node.shedding = shedding(point).map(Box::new);
     if point.batches_at_leader() {

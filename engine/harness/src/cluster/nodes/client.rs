@@ -95,7 +95,7 @@ fn commands(point: &Point, seed: u64) -> CommandStream {
     if has_real_log && matches!(point.cluster.machine, MachineName::Null | MachineName::Kv) {
         return commands.incompressible();
     }
-    commands
+    if point.has_stub_values { commands.with_stubs() } else { commands }
 }
 
 fn place_groups(point: &Point, client: &mut Client) {
@@ -125,6 +125,10 @@ fn tell_distances(point: &Point, id: NodeId, client: &mut Client) {
         let bandwidths = (0..point.replica_nodes()).filter_map(|replica| point.way(id.0 as usize, replica).bandwidth);
         let bandwidth = bandwidths.chain(point.nic()).min().filter(|_| point.has_links());
         client.probe_after(4 * point.longest_way() + point.wait_for_blocks(), bandwidth);
+        // The gateway of a system knows its open requests, and drops their copies.
+        if !point.cluster.protocol.is_system() {
+            client.inquire(point.payloads().mean(), point.resends_on_evidence);
+        }
     }
     if let Some(distances) = point.distances(index, point.replica_nodes() - point.cluster.spares) {
         client.prefer_near(&distances);

@@ -21,10 +21,17 @@ impl Footprint {
         let commands = expected_rate(point) * (run.warmup + run.duration).as_secs_f64();
         let inserts = commands * point.shares().of(OperationKind::Insert);
         let writes = if point.preloads() { 0.0 } else { commands * (1.0 - load.reads) - inserts };
-        let entry_bytes = size_of::<u64>() + point.payloads().mean();
+        let entry_bytes = size_of::<u64>() + point.stored_value_bytes();
         let max_keys = MAX_BYTES / point.holders() / (entry_bytes + BYTES_PER_KEY);
         let keys = max_keys.min((distinct(load.keys, writes) + inserts) as usize) / usize::from(point.cluster.groups);
         (point.cluster.machine == MachineName::Kv).then_some(Self { keys, entry_bytes })
+    }
+
+    /// Returns the keys that a store has after so many commands of a point's load.
+    pub fn keys_after(point: &Point, commands: f64) -> f64 {
+        let inserts = commands * point.shares().of(OperationKind::Insert);
+        let written = distinct(point.load.keys, commands * (1.0 - point.load.reads) - inserts);
+        written.max(point.preloaded_keys() as f64) + inserts
     }
 
     /// Returns the memory that these keys take on all replicas of the point.

@@ -266,7 +266,7 @@ impl RunningClient {
             is_ready: false,
             connections: ConnectionMeter::new(point),
             watch: StallWatch::new(setup.id().0 - point.replica_nodes() as u32, 0),
-            reports_answers: point.until_answered.is_some(),
+            reports_answers: point.until_answered.is_some() || setup.record.timeline,
             changes: Vec::new(),
             ignored: Vec::new(),
             results: NodeReport::default(),
@@ -335,7 +335,7 @@ impl RunningNode for RunningClient {
         if self.meter.turn(now, self.window, || transport.counters(), Default::default) {
             control.take_past(client);
             if self.reports_answers {
-                control.take_answers(client);
+                control.take_answers(now, client);
             }
         }
         if !self.is_ready && client.ready() {

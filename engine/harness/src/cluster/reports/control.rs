@@ -1,5 +1,6 @@
 //! State that the nodes of a point share with its conductor: phases, events, and how many clients are ready or finished.
 
+use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, OnceLock};
 
@@ -61,8 +62,9 @@ pub enum Notice {
     Preloaded(u64),
     /// A client has all its answers, or has given up on them.
     Finished,
-    /// A client has had more answers in the window, for a point that waits for them.
-    Answered(Answers),
+    /// A client has had more answers in the window, for a point that waits for them. Its commands that were due before
+    /// `served_until` have all ended.
+    Answered { answers: Answers, client: NodeId, served_until: Nanos },
     /// An event, such as an election or a fault.
     Event { at: Nanos, kind: EventKind, node: NodeId },
 }
@@ -85,6 +87,8 @@ struct Shared {
     shortened: OnceLock<Begun>,
     /// Answers to the commands that were sent from some time on.
     answers: Mutex<Answers>,
+    /// For each client that has had answers, the time before which all its commands have ended.
+    served_until: Mutex<BTreeMap<NodeId, Nanos>>,
     replicas_built: AtomicUsize,
     preloaded_keys: AtomicU64,
     clients_ready: AtomicUsize,
@@ -196,10 +200,16 @@ impl Control {
     }
 
     /// Passes on a client's answers since the last call.
-    pub(crate) fn take_answers(&self, client: &mut Client) {
+    pub(crate) fn take_answers(&self, now: Nanos, client: &mut Client) {
         if let Some(answers) = client.take_answers() {
-            self.tell(Notice::Answered(answers));
+            let served_until = client.waiting_since().unwrap_or(now);
+            self.tell(Notice::Answered { answers, client: client.id(), served_until });
         }
+    }
+
+    /// Returns the time before which all commands are known to have ended; `None` before the first answer in the window.
+    pub(crate) fn served_until(&self) -> Option<Nanos> {
+        self.shared.served_until.lock().values().copied().min()
     }
 
     /// Starts a new count, of the answers to commands that are sent from `at` on.
@@ -232,7 +242,8 @@ impl Control {
                 self.live.iter().for_each(|live| live.preloaded(keys));
             }
             Notice::Finished => drop(self.shared.clients_finished.fetch_add(1, Ordering::Relaxed)),
-            Notice::Answered(more) => {
+            Notice::Answered { answers: more, client, served_until } => {
+                self.shared.served_until.lock().insert(client, served_until);
                 let mut answers = self.shared.answers.lock();
                 if more.first_sent >= answers.first_sent {
                     answers.commands += more.commands;

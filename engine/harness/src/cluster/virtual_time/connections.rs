@@ -28,22 +28,38 @@ pub(super) enum Lane {
 }
 
 impl World {
-    pub(super) fn send(&mut self, from: usize, departs: Nanos, transmit: &Transmit, lane: Lane) {
-        let bytes = Head::BYTES + transmit.body.len();
-        for to in transmit.to.iter() {
-            let frame = Frame { head: transmit.head, body: transmit.body.clone() };
-            let passes = self.pass(departs, from, to.0 as usize, bytes, What::Frame(frame), lane);
-            let counters = &mut self.members[from].reading.counters;
-            if passes {
-                counters.sent_frames += 1;
-                counters.sent_bytes += bytes as u64;
-            } else {
-                counters.dropped_frames += 1;
+    #[inline]
+    pub(super) fn send_all(&mut self, from: usize, departs: Nanos, transmits: &mut Vec<Transmit>, lane: Lane) {
+        if transmits.is_empty() {
+            return;
+        }
+        for Transmit { to, head, body } in transmits.drain(..) {
+            // The last recipient gets the payload itself, which saves two atomic operations.
+            let mut recipients = to.iter();
+            let Some(mut last) = recipients.next() else { continue };
+            for next in recipients {
+                self.send(from, departs, last, Frame { head, body: body.clone() }, lane);
+                last = next;
             }
+            self.send(from, departs, last, Frame { head, body }, lane);
+        }
+    }
+
+    #[inline(always)]
+    fn send(&mut self, from: usize, departs: Nanos, to: NodeId, frame: Frame, lane: Lane) {
+        let bytes = Head::BYTES + frame.body.len();
+        let passes = self.pass(departs, from, to.0 as usize, bytes, What::Frame(frame), lane);
+        let counters = &mut self.members[from].reading.counters;
+        if passes {
+            counters.sent_frames += 1;
+            counters.sent_bytes += bytes as u64;
+        } else {
+            counters.dropped_frames += 1;
         }
     }
 
     /// Puts something on the connection from one member to another. Returns false if it is lost.
+    #[inline(always)]
     fn pass(&mut self, departs: Nanos, from: usize, to: usize, bytes: usize, what: What, lane: Lane) -> bool {
         let ids = [from, to].map(|index| NodeId(index as u32));
         // A real sender spends no bandwidth on a peer that acknowledges nothing.
@@ -74,6 +90,7 @@ impl World {
     }
 
     /// Writes something into a connection's send buffer, behind all that was written before.
+    #[inline(always)]
     fn write(&mut self, departs: Nanos, from: usize, to: usize, bytes: usize, what: What) {
         let planned = self.planned(to, what);
         let buffer = &mut self.buffers[from * self.members.len() + to];
@@ -113,9 +130,13 @@ impl World {
     }
 
     /// Carries something over a link, behind all that was put on it before.
+    #[inline(always)]
     fn carry(&mut self, departs: Nanos, from: usize, bytes: usize, planned: Planned) {
-        let to = planned.index;
-        let planned = Planned { carried: Some(Carried { from, bytes }), ..planned };
+        let to = usize::from(planned.index);
+        let planned = Planned {
+            carried: Some(Carried { from: from as u16, bytes: bytes.try_into().expect("a frame is below 4 GiB") }),
+            ..planned
+        };
         if let Some(streams) = &mut self.streams {
             streams.send(departs, from, to, bytes, planned);
         } else {
@@ -126,7 +147,7 @@ impl World {
     }
 
     fn carry_control(&mut self, departs: Nanos, from: usize, bytes: usize, planned: Planned) {
-        let to = planned.index;
+        let to = usize::from(planned.index);
         if let Some(streams) = &mut self.streams {
             streams.send_control(departs, from, to, bytes, planned);
         } else {

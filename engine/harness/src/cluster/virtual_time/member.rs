@@ -190,15 +190,16 @@ impl Actor {
         }
     }
 
-    pub(super) fn turn(&mut self, now: Nanos) -> Vec<Transmit> {
+    /// Takes a turn, and swaps its frames with the empty `transmits`.
+    pub(super) fn turn(&mut self, now: Nanos, transmits: &mut Vec<Transmit>) {
         match self {
             Self::Replica(replica) => {
                 replica.turn(now);
-                std::mem::take(replica.transmits())
+                std::mem::swap(replica.transmits(), transmits);
             }
             Self::Client(client) => {
                 client.turn(now);
-                std::mem::take(client.transmits())
+                std::mem::swap(client.transmits(), transmits);
             }
         }
     }
@@ -228,8 +229,9 @@ impl Actor {
     /// Takes the size of the turn's records. A replica that is to restart has kept the records themselves.
     pub(super) fn take_written(&mut self) -> Option<Written> {
         let Self::Replica(replica) = self else { return None };
-        let written = Written::of(replica.records());
-        replica.records().clear();
+        let records = replica.records();
+        let written = Written::of(records);
+        records.clear();
         written
     }
 

@@ -15,10 +15,10 @@ use quorumbench_machines::process::error::DriveError;
 use quorumbench_node::client::Client;
 use quorumbench_node::virtual_time::disk::Written;
 use quorumbench_node::virtual_time::network::Network;
-use quorumbench_node::virtual_time::queue::Queue;
+use quorumbench_node::virtual_time::queue::{Queue, Rank, Timers};
 use quorumbench_node::virtual_time::send_buffer::SendBuffer;
 use quorumbench_node::virtual_time::streams::Streams;
-use quorumbench_protocols::{Frame, Head, Lsn, Nanos, NodeId, Prng};
+use quorumbench_protocols::{Frame, Head, Lsn, Nanos, NodeId, Prng, Transmit};
 use quorumbench_transports::ConnectionChange;
 
 use super::faults::outcome::ClusterReport;
@@ -51,6 +51,13 @@ pub(super) struct World {
     control: Control,
     now: Nanos,
     queue: Queue<Planned>,
+    /// The next turn of each member.
+    turns: Timers,
+    /// The schedule, once the load has begun.
+    begun: Option<Begun>,
+    /// Empty lists, which each turn uses for its frames.
+    transmits: Vec<Transmit>,
+    control_frames: Vec<Transmit>,
     /// All nodes, replicas first.
     members: Vec<Member>,
     network: Network,
@@ -66,13 +73,15 @@ pub(super) struct World {
     /// Readings of all nodes when the window opened, and when it closed.
     readings: [Vec<CounterSnapshot>; 2],
     prng: Prng,
+    /// The events so far.
+    steps: u64,
     /// Counter of the instructions in turns, from the beginning of the load.
     pub(super) counter: Option<RoleCounter>,
 }
 
-/// A future event of one member.
+/// A future event of one member. Up to 128 bytes, it is moved without a call.
 struct Planned {
-    index: usize,
+    index: u16,
     /// The member's deaths when the event was planned; `None` if it was down, since its next incarnation has new connections.
     deaths: Option<u32>,
     what: What,
@@ -83,12 +92,11 @@ struct Planned {
 /// Bytes that take room in the send buffer of a member.
 #[derive(Clone, Copy)]
 struct Carried {
-    from: usize,
-    bytes: usize,
+    from: u16,
+    bytes: u32,
 }
 
 enum What {
-    Turn,
     Frame(Frame),
     /// Bytes that complete no frame.
     Bytes,
@@ -153,6 +161,10 @@ impl World {
             control: control.clone(),
             now: Nanos::ZERO,
             queue: Queue::new(),
+            turns: Timers::new(nodes),
+            begun: None,
+            transmits: Vec::new(),
+            control_frames: Vec::new(),
             members,
             network: Network::emulated(nodes, links, &bandwidth_owners),
             streams,
@@ -163,6 +175,7 @@ impl World {
             has_nics: point.nic().is_some(),
             readings: Default::default(),
             prng,
+            steps: 0,
             counter: None,
         };
         (0..nodes).for_each(|index| world.schedule(index, Nanos::ZERO));
@@ -177,7 +190,7 @@ impl World {
 
     /// Tells the conductor if all clients are ready, or all have finished. Returns whether it did.
     fn ends_phase(&self) -> bool {
-        let notice = match self.control.begun() {
+        let notice = match self.begun {
             None if self.clients().all(Client::ready) => Notice::Ready,
             Some(begun) if self.now < begun.window.until => return false,
             Some(_) if self.clients().all(|client| client.finished(self.now)) => Notice::Finished,
@@ -193,7 +206,8 @@ impl World {
 
     /// Handles the next event if it is before `until`; otherwise advances time to `until` and returns false.
     fn step(&mut self, until: Nanos) -> bool {
-        let next_at = self.queue.next_at().unwrap_or(Nanos::NEVER).min(until);
+        let (event, (turn, owner)) = (self.queue.next_rank(), self.turns.next());
+        let next_at = event.min(turn).at().min(until);
         if let Some(streams) = &mut self.streams
             && let Some(at) = streams.next_at().filter(|&at| at <= next_at && at < until)
         {
@@ -205,9 +219,14 @@ impl World {
         if next_at == until {
             return false;
         }
-        let Some((at, Planned { index, deaths, what, carried })) = self.queue.pop() else { return false };
+        if turn < event {
+            self.turn(owner);
+            return true;
+        }
+        let Some((_, Planned { index, deaths, what, carried })) = self.queue.pop() else { return false };
+        let index = usize::from(index);
         if let Some(Carried { from, bytes }) = carried {
-            self.acknowledge(from, index, bytes);
+            self.acknowledge(from.into(), index, bytes as usize);
         }
         let is_lost = matches!(&what, What::Frame(frame) if self.is_lost(frame.head.from, NodeId(index as u32)));
         let member = &mut self.members[index];
@@ -229,9 +248,7 @@ impl World {
                     self.wake(index);
                 }
             }
-            What::Turn if member.turn_at == at => self.turn(index),
-            // Such a turn has been moved to an earlier time.
-            What::Turn | What::Bytes => {}
+            What::Bytes => {}
             What::Write(written) => {
                 if let Some(disk) = &mut member.disk {
                     disk.write(written);
@@ -247,11 +264,13 @@ impl World {
         self.queue.push(at, self.planned(index, what));
     }
 
+    #[inline(always)]
     fn planned(&self, index: usize, what: What) -> Planned {
         let member = &self.members[index];
-        Planned { index, deaths: (!member.down).then_some(member.deaths), what, carried: None }
+        Planned { index: index as u16, deaths: (!member.down).then_some(member.deaths), what, carried: None }
     }
 
+    #[inline(always)]
     fn arrive(&mut self, to: usize, frame: Frame) {
         let member = &mut self.members[to];
         member.reading.counters.received_frames += 1;
@@ -300,32 +319,41 @@ impl World {
         let member = &mut self.members[index];
         if at < member.turn_at && !member.down && !member.faults.paused {
             member.turn_at = at;
-            self.plan(at, index, What::Turn);
+            self.turns.set(index, self.queue.reserve(at));
         }
+    }
+
+    fn cancel_turn(&mut self, index: usize) {
+        self.members[index].turn_at = Nanos::NEVER;
+        self.turns.set(index, Rank::NEVER);
     }
 
     fn turn(&mut self, index: usize) {
         let (now, id) = (self.now, NodeId(index as u32));
+        self.cancel_turn(index);
+        let window = self.begun.map(|begun| begun.window);
         let member = &mut self.members[index];
-        member.turn_at = Nanos::NEVER;
         let frames = member.actor.inbox().len() as u64;
         let bytes: u64 = member.actor.inbox().iter().map(|frame| (Head::BYTES + frame.body.len()) as u64).sum();
         let slots_before = (self.prices.slot > 0).then(|| member.actor.slots());
-        let mut transmits = match &mut self.counter {
-            Some(counter) if self.control.begun().is_some() => {
-                member.actor.counted_turn(now, self.point.cluster.protocol.has_leader(), counter)
+        let mut transmits = std::mem::take(&mut self.transmits);
+        match &mut self.counter {
+            Some(counter) if window.is_some() => {
+                transmits = member.actor.counted_turn(now, self.point.cluster.protocol.has_leader(), counter);
             }
-            _ => member.actor.turn(now),
-        };
-        let mut control_frames = Vec::new();
+            _ => member.actor.turn(now, &mut transmits),
+        }
+        let mut control_frames = std::mem::take(&mut self.control_frames);
         if let Actor::Replica(replica) = &mut member.actor {
             replica.take_control_frames(&mut control_frames);
             member.outlet.limit(&mut transmits);
         }
-        let all = transmits.iter().chain(&control_frames);
-        let sent = all.clone().map(|transmit| transmit.to.iter().count() as u64);
-        let sent_bytes = all.map(|each| (each.to.iter().count() * (Head::BYTES + each.body.len())) as u64);
-        let (sent, sent_bytes) = (sent.sum::<u64>(), sent_bytes.sum::<u64>());
+        let (mut sent, mut sent_bytes) = (0, 0);
+        for transmit in transmits.iter().chain(&control_frames) {
+            let copies = transmit.to.iter().count() as u64;
+            sent += copies;
+            sent_bytes += copies * (Head::BYTES + transmit.body.len()) as u64;
+        }
         let (sends, commands) = (work::sends(&transmits) + work::sends(&control_frames), member.actor.commands());
         let slots = slots_before.map_or(0, |before| member.actor.slots() - before);
         let work = Work { turns: 1, frames: frames + sent, bytes: bytes + sent_bytes, sends, slots, commands };
@@ -338,7 +366,7 @@ impl World {
             replica.end_turn(now + cost);
             if let Some(remote) = member.remote {
                 let reroutes = replica.take_reroutes();
-                if self.control.window().is_some_and(|window| window.contains(now)) {
+                if window.is_some_and(|window| window.contains(now)) {
                     member.peer_traffic.count_turn(&transmits, remote, reroutes);
                     member.peer_traffic.count_turn(&control_frames, remote, 0);
                 }
@@ -352,26 +380,30 @@ impl World {
         }
         member.leads = leads;
         if let Actor::Client(client) = &mut member.actor {
-            self.control.take_past(client);
-            if self.point.until_answered.is_some() {
-                self.control.take_answers(client);
+            if let Some(past) = client.take_past() {
+                self.control.add_past(past);
+            }
+            if self.point.until_answered.is_some() || self.record.timeline {
+                self.control.take_answers(now, client);
             }
         }
-        member.watch_snapshots(id, now, self.control.window());
+        member.watch_snapshots(id, now, window);
         let (departs, written) = (member.busy_until, member.actor.take_written());
         let deadline = member.actor.deadline();
         let has_frames =
             member.intake.as_mut().is_some_and(|intake| intake.refill(&work, deadline <= now, member.actor.inbox()));
         let is_idle = member.changes.is_empty() && !has_frames && !member.outlet.has_frames();
         let deadline = if is_idle { deadline } else { now };
-        member.changes.drain(..).for_each(|change| member.actor.connection(now, change));
+        if !member.changes.is_empty() {
+            member.changes.drain(..).for_each(|change| member.actor.connection(now, change));
+        }
         let leaves = departs + link_extra.as_nanos() as u64;
         if let Some(written) = written {
             self.plan(departs, index, What::Write(written));
         }
-        for (transmits, lane) in [(control_frames, Lane::Control), (transmits, Lane::Main)] {
-            transmits.iter().for_each(|transmit| self.send(index, leaves, transmit, lane));
-        }
+        self.send_all(index, leaves, &mut control_frames, Lane::Control);
+        self.send_all(index, leaves, &mut transmits, Lane::Main);
+        (self.transmits, self.control_frames) = (transmits, control_frames);
         if deadline < Nanos::NEVER {
             // Time must advance even where work costs nothing: a deadline in the past leads to one more turn, a nanosecond
             // later.
@@ -415,6 +447,7 @@ impl Cluster for World {
     fn run_until(&mut self, until: Nanos) {
         for _ in 0..LOOK_STEPS {
             let goes_on = self.step(until);
+            self.steps += 1;
             if self.ends_phase() || !goes_on {
                 break;
             }
@@ -435,7 +468,7 @@ impl Cluster for World {
     }
 
     fn begin(&mut self, begun: Begun) {
-        let has_begun = self.control.begun().is_some();
+        let has_begun = self.begun.replace(begun).is_some();
         self.control.begin(begun);
         for index in 0..self.members.len() {
             match &mut self.members[index].actor {
@@ -492,7 +525,7 @@ impl Cluster for World {
                 }
             }
         }
-        Ok(ClusterReport { nodes, ..ClusterReport::default() })
+        Ok(ClusterReport { nodes, simulated_events: self.steps, ..ClusterReport::default() })
     }
 }
 
@@ -550,13 +583,13 @@ impl FaultTarget for World {
             }
             (Actor::Client(_), _) => None,
         };
-        if member.down || member.faults.paused {
-            member.turn_at = Nanos::NEVER;
-        }
         if let Some(disk) = &mut member.disk {
             disk.slow_down(member.faults.slowdowns.disk);
         }
-        for (from, bytes) in std::mem::take(&mut member.unread) {
+        if member.down || member.faults.paused {
+            self.cancel_turn(index);
+        }
+        for (from, bytes) in std::mem::take(&mut self.members[index].unread) {
             self.acknowledge(from, index, bytes);
         }
         if let Some(kind) = event {

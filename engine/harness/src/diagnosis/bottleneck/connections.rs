@@ -181,20 +181,19 @@ impl Evidence<'_> {
         }
     }
 
-    /// Describes a connection that commands need, and that was still in slow start after this `warmup`.
-    pub(in crate::diagnosis) fn slow_start(&self, warmup: Duration) -> Option<String> {
+    /// Describes a connection that commands need, and that was still in slow start after this `warmup`. Also returns the time
+    /// that it needs.
+    pub(in crate::diagnosis) fn slow_start(&self, warmup: Duration) -> Option<(String, Duration)> {
         let is_starting = |link: Traffic| self.connection(link).is_some_and(|connection| connection.was_in_slow_start);
         let link = self.with_commits(&|link| f64::from(is_starting(link))).find(|&link| is_starting(link))?;
         let needed_s = (SLOW_START_ROUND_TRIPS * self.round_trip_s(link)).max(2.0 * warmup.as_secs_f64());
-        Some(format!(
-            "the connection {} was still in slow start; raise run.warmup to {}",
-            self.ends(link.from, link.to),
-            seconds_text(needed_s)
-        ))
+        let text = format!("the connection {} was still in slow start", self.ends(link.from, link.to));
+        Some((text, Duration::from_secs_f64(needed_s)))
     }
 
-    /// Describes a connection that commands need, and that was far faster than its losses allow for long.
-    pub(in crate::diagnosis) fn unsettled_window(&self) -> Option<String> {
+    /// Describes a connection that commands need, and that was far faster than its losses allow for long. Also returns the
+    /// time that it needs to settle.
+    pub(in crate::diagnosis) fn unsettled_window(&self) -> Option<(String, Duration)> {
         let window = |link| self.steady_window(link, self.loss_events_per_packet(link));
         let (link, share) = self.fullest_window(&window).filter(|_| !self.has_bbr())?;
         let loss = self.loss_events_per_packet(link);
@@ -204,11 +203,8 @@ impl Evidence<'_> {
         let max_steady = if self.point.load.arrival.is_open() { MAX_STEADY_OPEN } else { MAX_STEADY };
         (share > max_steady && is_short).then(|| {
             let cause = format!("in the long run a packet loss of {} %", three_digits(100.0 * loss));
-            format!(
-                "a congestion window has not settled: {}; raise run.warmup and run.duration to {}",
-                self.carried(link, &cause, window(link)),
-                seconds_text(SETTLING_LOSSES * between_losses_s)
-            )
+            let text = format!("a congestion window has not settled: {}", self.carried(link, &cause, window(link)));
+            (text, Duration::from_secs_f64(SETTLING_LOSSES * between_losses_s))
         })
     }
 
@@ -292,11 +288,6 @@ impl Evidence<'_> {
             time_text(1e9 * round_trip_s)
         )
     }
-}
-
-/// Formats a time as a value for a config, in whole seconds.
-fn seconds_text(seconds: f64) -> String {
-    format!("{:.0}s", seconds.ceil())
 }
 
 /// The share of a window beyond which it cannot be the one in effect.

@@ -51,7 +51,7 @@
 //! or another limit be named. `scripts/measurements/bottlenecks.py` relieves a window, a link, a disk and a leader in real time.
 
 use quorumbench_config::sorting::SharedSort;
-use quorumbench_config::spec::keys::{MAX_RATE, POLICY};
+use quorumbench_config::spec::keys::{CLIENTS, MAX_RATE, POLICY};
 use quorumbench_config::spec::settings::shedding::Policy;
 use quorumbench_config::spec::{Batch, OperationKind, Point, ProtocolName};
 use quorumbench_config::text::{thousands, time_text};
@@ -59,7 +59,7 @@ use quorumbench_machines::host::disk::Disk;
 use quorumbench_protocols::Head;
 
 use crate::cluster::{Measured, NodeRole, NodeUse, Stages};
-use crate::results::{Bottleneck, PointRecord, Resource, Shortfall};
+use crate::results::{Bottleneck, PointRecord, Resource};
 
 mod connections;
 mod elections;
@@ -209,14 +209,15 @@ impl<'a> Evidence<'a> {
             "a tenth of the commands were sent at least {} late",
             time_text(self.result.send_lag_ns.p90 as f64)
         ));
-        (self.result.shortfall() == Some(Shortfall::Generator)).then(|| saturated.unwrap_or(late))
+        self.result.is_generator_behind().then(|| saturated.unwrap_or(late))
     }
 
     fn generator(&self, evidence: String) -> Bottleneck {
-        let remedy = if self.point.is_virtual() {
-            "Raise load.clients"
-        } else {
-            "Raise load.clients, and add cores or hosts for them"
+        let remedy = match (self.point.is_virtual(), self.point.is_auto(&CLIENTS)) {
+            (true, true) => "Give the clients faster cores or NICs",
+            (true, false) => "Raise load.clients",
+            (false, true) => "Add cores or hosts for the clients",
+            (false, false) => "Raise load.clients, and add cores or hosts for them",
         };
         Bottleneck::new(Resource::Generator, "the load generator", evidence, remedy)
     }

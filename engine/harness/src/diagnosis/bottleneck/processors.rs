@@ -1,5 +1,6 @@
 //! The utilisation of CPUs, cores and disks.
 
+use quorumbench_config::spec::keys::CLIENTS;
 use quorumbench_config::spec::{Placement, Wait};
 use quorumbench_config::text::{bytes_text, three_digits, time_text};
 
@@ -46,7 +47,11 @@ impl Evidence<'_> {
     pub(super) fn drivers(&self) -> Option<Bottleneck> {
         let share = self.measured.system.as_ref()?.busiest_driver_ns? as f64 / self.measured.window_ns as f64;
         let evidence = format!("a driver was running or waiting for a core {} of the time", percent(share));
-        let remedy = "Raise load.clients, since each client has its own driver, and add cores for them";
+        let remedy = if self.point.is_auto(&CLIENTS) {
+            "Add cores for more clients, each of which has its own driver"
+        } else {
+            "Raise load.clients, since each client has its own driver, and add cores for them"
+        };
         (share >= MIN_BUSY).then(|| Bottleneck::new(Resource::Generator, "the driver", evidence, remedy))
     }
 

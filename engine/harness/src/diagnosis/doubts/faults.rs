@@ -199,7 +199,13 @@ fn longest(result: &PointRecord, outages: impl IntoIterator<Item = (usize, Outag
     let others = joined(&said.chain(more).collect::<Vec<_>>(), "and");
     let others = if others.is_empty() { others } else { format!(", and of {others}") };
     let whom = if worst.of.is_empty() { String::new() } else { format!(" for {}", worst.of) };
-    let end = if worst.lasted { ", until the run ended," } else { "" };
+    let end = match () {
+        () if worst.lasted => ", until the run ended,",
+        () if result.effects.get(*index).is_some_and(|it| it.ended_by_restart) => {
+            ", until its restart and without a failover,"
+        }
+        () => "",
+    };
     let ahead_ns = result.faults[*index].at_ns.unwrap_or_default() as f64 - worst.at_ns as f64;
     let usual_ns = (MIN_WAIT_NS + result.response_ns.p50) as f64 + usual_gap_ns(result);
     let when = if ahead_ns > usual_ns {

@@ -20,7 +20,7 @@ pub use repetition::Repetition;
 pub use table::ERRORS;
 pub(crate) use table::FAMILY_WARNINGS;
 pub(crate) use table::HAD_ERRORS;
-pub use table::{ENDLESS, FLAGGED, LOWER_BOUNDS, POLLED, is_cut_short, named, warning_kinds};
+pub use table::{ENDLESS, FLAGGED, LOWER_BOUNDS, POLLED, UNDECIDING, is_cut_short, named, warning_kinds};
 
 /// A warning that reaches a metric.
 #[derive(Clone)]

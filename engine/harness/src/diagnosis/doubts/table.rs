@@ -16,7 +16,7 @@ use crate::cluster::EventKind;
 use crate::diagnosis::rules;
 use crate::diagnosis::rules::generator::is_late;
 use crate::diagnosis::warnings::{GENERATOR_LIMITED, OVERLOADED, commands_beyond};
-use crate::results::{Bottleneck, PointRecord, PointWarning, Resource};
+use crate::results::{Bottleneck, PointRecord, PointWarning, Resource, bounds_in};
 
 /// The rows that families add.
 pub(crate) static FAMILY_WARNINGS: Installed<&WarningKind> = Installed::empty();
@@ -36,7 +36,11 @@ pub const FLAGGED: &str = "flagged";
 pub const POLLED: &str = "polled";
 
 /// The codes of metrics that are only lower bounds, because the run or the client gave up first.
-pub const LOWER_BOUNDS: [&str; 2] = [ENDLESS, GIVEN_UP];
+pub const LOWER_BOUNDS: [&str; 4] = [ENDLESS, GIVEN_UP, RESTARTED, PENDING];
+/// The codes of those that a longer fault or window would have measured. An SLO that such a bound meets is undecided.
+pub const UNDECIDING: [&str; 2] = [RESTARTED, PENDING];
+const RESTARTED: &str = "restarted";
+const PENDING: &str = "pending";
 /// The code of a downtime that lasted until the run ended.
 pub const ENDLESS: &str = "endless";
 const GIVEN_UP: &str = "given_up";
@@ -59,10 +63,10 @@ const SERVICE: &[WarningKind] = &[
     rules::overload::NO_MAJORITY,
     found("lasting_outage", Commands(faults::lasting_outage)),
     found(ENDLESS, Source::Metric).marks(Failing, "down until the run ended").reaches(is_endless).untold(),
+    found(RESTARTED, Source::Metric).marks(Failing, "down until the leader was restarted").reaches(is_restarted).untold(),
     found("outage", Commands(faults::outage)),
     found("cut_off", Commands(faults::cut_off)),
     found("other_outage", Line(faults::other_outage)).of_overload(),
-    rules::resend::RESEND_LIMITED,
     rules::proposers::LIVELOCK,
     found("void", Line(no_result)).marks(Failing, "without a valid result").of_overload().noise(),
     rules::check::NOT_LINEARIZABLE,
@@ -92,8 +96,8 @@ const SERVICE: &[WarningKind] = &[
     rules::stalls::PROTOCOL,
     rules::stalls::CLIENT,
     rules::lag::REPLICA_BEHIND,
-    rules::connections::SLOW_START,
-    rules::connections::UNSETTLED,
+    rules::not_settled::NOT_SETTLED,
+    found(PENDING, Source::Metric).marks(Failing, "not settled, and may be higher").reaches(is_pending).untold(),
     rules::capped_setting::CAPPED_SETTING,
     rules::preload::PARTLY_PRELOADED,
     rules::hosts::SHARED_HOSTS,
@@ -110,7 +114,6 @@ const MEASUREMENT: &[WarningKind] = &[
     found("generator", Line(late_generator)).of_overload().noise(),
     rules::generator::GENERATOR_LIMITED,
     rules::generator::LATE,
-    rules::limit_reached::LIMIT_REACHED,
     found(FLAGGED, Source::Metric).marks(Failing, "unfinished trials, or a doubtful baseline").reaches(is_flagged).untold(),
     found(POLLED, Source::Metric).marks(Doubtful, "lowered by polling").unless_shared().reaches(is_polled).untold(),
     found("no_tail", Source::Metric).marks(Doubtful, "too few commands").reaches(lacks_tail).untold(),
@@ -121,9 +124,6 @@ const MEASUREMENT: &[WarningKind] = &[
 const NOTES: &[WarningKind] = &[
     rules::elections::LEADER_CHANGED,
     rules::elections::NO_LEADER,
-    rules::samples::LITTLES_LAW,
-    rules::samples::NO_STEADY_STATE,
-    rules::samples::TOO_FEW_SAMPLES,
     rules::links::DROPPED_FRAMES,
     rules::links::DISTURBED,
     rules::malformed_frames::MALFORMED_FRAMES,
@@ -196,7 +196,16 @@ fn late_generator(line: &Json) -> Option<Found> {
 
 /// Returns true if a metric of one repetition has one of the [`LOWER_BOUNDS`].
 pub fn is_cut_short(line: &Json, metric: Metric) -> bool {
-    is_endless(line, metric) || is_given_up(line, metric)
+    [is_endless, is_given_up, is_restarted, is_pending].iter().any(|is| is(line, metric))
+}
+
+fn is_restarted(line: &Json, metric: Metric) -> bool {
+    let mut effects = line["effects"].as_array().into_iter().flatten();
+    metric.name == "no-service" && effects.any(|effect| effect["ended_by_restart"] == true)
+}
+
+fn is_pending(line: &Json, metric: Metric) -> bool {
+    !metric.more_is_better && matches!(bounds_in(line, metric), Some([Some(_), None]))
 }
 
 /// Returns true if so many commands were never answered that a percentile only tells when they were given up.

@@ -21,7 +21,7 @@ impl GroupSession {
         shared: &mut Shared,
     ) -> usize {
         // Each batch draws whether it bypasses the log, or may have to wait.
-        if self.commands.has_reads_apart() || self.send_window.is_some() {
+        if self.commands.has_reads_apart() || self.commands.has_stubs() || self.send_window.is_some() {
             return 0;
         }
         let batches = max_batches.min(BatchHead::MAX_AHEAD as usize - 1 - self.flights.len());

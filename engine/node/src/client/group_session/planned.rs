@@ -58,10 +58,10 @@ impl GroupSession {
         for progress in &mut batch {
             let command = planner.command(progress.operation);
             progress.operation.command = command;
-            writer.command(|chunk| self.commands.write_drawn(&command, chunk));
+            self.commands.add_drawn(&command, &mut writer);
             self.trace.iter_mut().for_each(|trace| trace.commands.script.push_back(command));
         }
-        self.send(now, (writer.finish().into(), batch.len() as u32, reads), shared);
+        self.send(now, (writer.finish_padded(), batch.len() as u32, reads), shared);
         let start = Start { sent: now, held_ns: self.flights.get(sequence).held_ns };
         let begun = batch.iter_mut().filter(|it| it.start.is_none()).map(|it| it.start = Some(start)).count();
         if let Stage::Loading { recorder, .. } = &mut shared.stage {

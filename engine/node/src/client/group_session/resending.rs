@@ -223,6 +223,9 @@ impl GroupSession {
     /// Asks all replicas who leads, if the leader is unknown or was silent for `usual_wait_ns`. Without a leader, asks
     /// whether the home has caught up, or whether it still makes progress.
     pub(in crate::client) fn probe(&mut self, now: Nanos, usual_wait_ns: u64, shared: &mut Shared) {
+        if shared.inquires {
+            self.inquire(now, usual_wait_ns, shared);
+        }
         if shared.options.anywhere || self.route.home.is_some() {
             self.ping(now, usual_wait_ns, shared);
         }
@@ -271,10 +274,14 @@ impl GroupSession {
         shared.transmits.extend(to.iter().map(|to| Transmit { to: Recipients::One(to), head, body: Payload::EMPTY }));
     }
 
-    /// Returns the time that the batches in flight take on the client's link, where a ping may wait behind them.
+    /// Returns the time that the batches in flight and the values of their reads take on the client's link. A ping may wait behind them.
     fn sending_ns(&self, shared: &Shared) -> u64 {
         shared.bandwidth.map_or(0, |bandwidth| {
-            let bytes: usize = self.flights.unanswered().map(|(_, flight)| Head::BYTES + flight.body.len()).sum();
+            let response_bytes = |flight: &InFlightBatch| {
+                if flight.reads { flight.commands as usize * shared.read_bytes } else { 0 }
+            };
+            let bytes = self.flights.unanswered().map(|(_, it)| Head::BYTES + it.body.len() + response_bytes(it));
+            let bytes: usize = bytes.sum();
             // The sessions with other groups have about as much in flight.
             let bytes = bytes * usize::from(shared.options.groups);
             (bytes as f64 * 1e9 / bandwidth as f64) as u64
@@ -296,7 +303,7 @@ impl GroupSession {
         let pause = self.patience_ns(shared);
         let timed_out = self.take_timed_out(now, pause, shared);
         // A refusal is an answer, and may have named another replica to try.
-        let anywhere = shared.options.anywhere;
+        let (anywhere, target) = (shared.options.anywhere, self.route.target);
         let silent =
             |flight: &InFlightBatch| now >= flight.sent + pause && !flight.refused && flight.needs_leader(anywhere);
         if now >= self.route.trusted_at + pause
@@ -317,6 +324,9 @@ impl GroupSession {
             let was_refused = self.flights.get_mut(sequence).is_some_and(|flight| flight.refused);
             self.send_again(now, sequence, was_refused, shared);
         }
+        if shared.resends_on_evidence && self.route.home.is_some() && self.route.target != target {
+            self.resend_all(now, |flight| flight.to == target && flight.needs_leader(anywhere), shared);
+        }
         shared.retry_by(self.retries.next_at());
     }
 
@@ -327,7 +337,7 @@ impl GroupSession {
 
     /// Resends the unanswered batches that are `lost`, without waiting for their time-outs.
     #[cold]
-    fn resend_all(&mut self, now: Nanos, lost: impl Fn(&InFlightBatch) -> bool, shared: &mut Shared) {
+    pub(super) fn resend_all(&mut self, now: Nanos, lost: impl Fn(&InFlightBatch) -> bool, shared: &mut Shared) {
         self.resent_at = now;
         let lost = self.flights.unanswered().filter(|(_, flight)| lost(flight));
         let lost: Vec<_> = lost.map(|(sequence, flight)| (sequence, flight.refused || flight.refusals > 0)).collect();
@@ -433,9 +443,13 @@ impl GroupSession {
     ///
     /// A leader gets only the oldest open batch again, as in TCP (RFC 6298, section 5.4). A leader that lacks them
     /// says so when it is probed, and copies would only add to the load of a slow one. An entry gets none again while it echoes.
+    /// With evidence, the same holds for a home, and a read times out only at a replica that has it and does not serve it.
     fn take_timed_out(&mut self, now: Nanos, pause: u64, shared: &Shared) -> Vec<u64> {
         let is_probed = self.probes_known_leader(shared);
         let oldest = self.flights.unanswered().find(|(_, flight)| !flight.reads).map(|(sequence, _)| sequence);
+        let has_home = self.route.home.is_some();
+        let first =
+            self.flights.unanswered().find(|(_, it)| it.needs_leader(shared.options.anywhere)).map(|(first, _)| first);
         let mut timed_out = Vec::new();
         while let Some((at, sequence)) = self.retries.take_due(now) {
             let Some(flight) = self.flights.get_mut(sequence) else { continue };
@@ -446,7 +460,11 @@ impl GroupSession {
             let in_line = progress.filter(|&(last, _)| sequence > last && !flight.refused);
             let is_at_leader = is_probed && Some(flight.to) == self.leader && !flight.reads && !flight.refused;
             let is_at_entry = is_probed && !flight.reads && !flight.refused && self.route.forwards(flight.to);
-            let is_watched = is_at_entry || is_at_leader && Some(sequence) != oldest;
+            let is_inquired = shared.resends_on_evidence && !flight.refused && Some(sequence) != first;
+            let is_held_up = flight.reads && self.holders.contains(flight.to);
+            let is_watched = is_at_entry
+                || is_at_leader && Some(sequence) != oldest
+                || is_inquired && (has_home || flight.reads) && !is_held_up;
             let waits_from = if is_watched { Some(now) } else { in_line.map(|(_, at)| at) };
             match waits_from.map(|from| from + pause) {
                 Some(later) if later > now => {

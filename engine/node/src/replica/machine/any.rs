@@ -79,6 +79,15 @@ impl Machine for AnyMachine {
         forward!(self.snapshot_step(out))
     }
 
+    #[inline(always)]
+    fn omitted_in(&self, results: &[u8]) -> usize {
+        forward!(self.omitted_in(results))
+    }
+
+    fn omitted_in_snapshot(&self) -> usize {
+        forward!(self.omitted_in_snapshot())
+    }
+
     fn begin_restore(&mut self, snapshot: &Payload) -> Poll<bool> {
         forward!(self.begin_restore(snapshot))
     }

@@ -13,6 +13,7 @@ use super::{GROUP_COMMANDS, Machine, lookahead};
 use crate::load::KvCommand;
 use crate::load::batch::{BatchHead, Commands};
 use crate::load::kv::{RESULT_OVERHEAD, Status, Swap};
+use crate::load::stubs;
 
 /// A map from bytes to bytes. Keys and values are copied: a value of a few bytes must not pin the whole chunk it arrived in.
 ///
@@ -26,6 +27,10 @@ pub struct Kv {
     /// The rest of a snapshot that is being restored: the beginning of an entry, and the pieces after it.
     partial: Vec<u8>,
     pieces: VecDeque<Bytes>,
+    /// True if the values are [stubs].
+    pub has_stubs: bool,
+    /// The bytes that the stubs in the last snapshot omit.
+    omitted: usize,
     /// The planted bug, if any.
     pub mutant: Switch,
 }
@@ -37,6 +42,8 @@ impl Default for Kv {
             step_bytes: STEP_BYTES,
             partial: Vec::new(),
             pieces: VecDeque::new(),
+            has_stubs: false,
+            omitted: 0,
             mutant: Switch::default(),
         }
     }
@@ -47,14 +54,15 @@ impl Kv {
     pub const RESULT_OVERHEAD: usize = RESULT_OVERHEAD;
 
     fn clear(&mut self) {
-        *self = Self { step_bytes: self.step_bytes, mutant: self.mutant, ..Self::default() };
+        *self = Self { step_bytes: self.step_bytes, has_stubs: self.has_stubs, mutant: self.mutant, ..Self::default() };
     }
 
     /// Adds the entries at the front of a snapshot's bytes, and returns the rest.
-    fn insert_entries<'a>(table: &mut Table, mut bytes: &'a [u8]) -> &'a [u8] {
+    fn insert_entries<'a>(table: &mut Table, mut bytes: &'a [u8], has_stubs: bool) -> &'a [u8] {
         let mut entries = Vec::new();
         loop {
-            let next = std::iter::from_fn(|| take_entry(&mut bytes)).take(RESTORED_AT_ONCE);
+            let next = || if has_stubs && is_padding(bytes) { None } else { take_entry(&mut bytes) };
+            let next = std::iter::from_fn(next).take(RESTORED_AT_ONCE);
             entries.extend(next.map(|(key, value)| (key, table.fetch_slot(key), value)));
             if entries.is_empty() {
                 return bytes;
@@ -63,6 +71,11 @@ impl Kv {
                 table.put(key, lookup, &[], value);
             }
         }
+    }
+
+    /// Returns whether the snapshot that is being restored has only padding left.
+    fn is_at_padding(&self) -> bool {
+        self.has_stubs && is_padding(&self.partial)
     }
 
     fn snapshot_bytes(&self) -> usize {
@@ -108,7 +121,7 @@ impl Machine for Kv {
 
     fn restore(&mut self, bytes: &[u8]) -> bool {
         self.clear();
-        Self::insert_entries(&mut self.table, bytes).is_empty()
+        Self::insert_entries(&mut self.table, bytes, false).is_empty()
     }
 
     fn reserve(&mut self, keys: usize, entry_bytes: usize) {
@@ -118,9 +131,32 @@ impl Machine for Kv {
     fn snapshot_step(&mut self, out: &mut BytesMut) -> Poll<()> {
         if !self.table.is_taking_snapshot() {
             out.reserve(self.snapshot_bytes());
+            self.omitted = 0;
         }
-        let is_done = self.table.snapshot_step(self.step_bytes, |key, value| push_entry(out, key, value));
+        let is_done = self.table.snapshot_step(self.step_bytes, |key, value| {
+            push_entry(out, key, value);
+            let omitted = if self.has_stubs { stubs::omitted_by(value) } else { 0 };
+            self.omitted += omitted;
+            omitted
+        });
         if is_done { Poll::Ready(()) } else { Poll::Pending }
+    }
+
+    #[inline(always)]
+    fn omitted_in(&self, mut results: &[u8]) -> usize {
+        let mut omitted = 0;
+        while self.has_stubs
+            && let Some((&[_, ref len @ ..], rest)) = results.split_first_chunk::<RESULT_OVERHEAD>()
+        {
+            let (value, rest) = rest.split_at(u32::from_le_bytes(*len) as usize);
+            omitted += stubs::omitted_by(value);
+            results = rest;
+        }
+        omitted
+    }
+
+    fn omitted_in_snapshot(&self) -> usize {
+        self.omitted
     }
 
     fn begin_restore(&mut self, snapshot: &Payload) -> Poll<bool> {
@@ -139,11 +175,18 @@ impl Machine for Kv {
                 self.pieces.pop_front();
             }
             budget -= part.len();
-            self.partial.extend_from_slice(&part);
+            if !self.is_at_padding() {
+                self.partial.extend_from_slice(&part);
+            }
         }
-        let left = Self::insert_entries(&mut self.table, &self.partial).len();
+        let left = Self::insert_entries(&mut self.table, &self.partial, self.has_stubs).len();
         self.partial.drain(..self.partial.len() - left);
-        if self.pieces.is_empty() { Poll::Ready(std::mem::take(&mut self.partial).is_empty()) } else { Poll::Pending }
+        if !self.pieces.is_empty() {
+            return Poll::Pending;
+        }
+        let is_whole = self.partial.is_empty() || self.is_at_padding();
+        self.partial = Vec::new();
+        Poll::Ready(is_whole)
     }
 }
 
@@ -213,6 +256,11 @@ fn push_entry(out: &mut BytesMut, key: &[u8], value: &[u8]) {
     out.extend_from_slice(&(value.len() as u32).to_le_bytes());
     out.extend_from_slice(key);
     out.extend_from_slice(value);
+}
+
+/// Returns whether a snapshot with stubs has padding in place of its next entry, which would begin with the length of a load's key.
+fn is_padding(bytes: &[u8]) -> bool {
+    bytes.first() == Some(&0)
 }
 
 /// Takes a key and its value from the front of a snapshot's bytes; `None` if they are incomplete, or no command can have the key.

@@ -74,6 +74,17 @@ pub trait Machine: Default + Send + 'static {
         Poll::Ready(())
     }
 
+    /// Returns the bytes that the [stubs](crate::load::stubs) in these results omit.
+    #[inline(always)]
+    fn omitted_in(&self, _results: &[u8]) -> usize {
+        0
+    }
+
+    /// Returns the same for the snapshot that was just taken.
+    fn omitted_in_snapshot(&self) -> usize {
+        0
+    }
+
     /// Takes the first short step of [`restore`](Self::restore). While its result is pending, the caller may only take
     /// [the next step](Self::restore_step), or begin anew.
     fn begin_restore(&mut self, snapshot: &Payload) -> Poll<bool> {

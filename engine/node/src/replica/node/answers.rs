@@ -7,6 +7,7 @@ use super::admission::Admission;
 use super::service::Answer;
 use crate::load::batch::BatchHead;
 use crate::load::request::{Request, WindowLoad};
+use crate::load::stubs::padded;
 use crate::replica::machine::Machine;
 
 impl<P: Protocol, M: Machine> Node<P, M> {
@@ -19,7 +20,8 @@ impl<P: Protocol, M: Machine> Node<P, M> {
         for Answer { client, first, batches, results } in self.service.answers.drain(..) {
             let head = Request::Applied { first, batches, slot: self.service.delivered }.head(self.id);
             let head = load.put_in(Head { group: self.group, ..head });
-            self.outbox.transmit(Recipients::One(client), head, results.into());
+            let omitted = self.service.machine.omitted_in(&results);
+            self.outbox.transmit(Recipients::One(client), head, padded(results, omitted));
         }
     }
 

@@ -3,7 +3,7 @@
 use quorumbench_protocols::{Head, NodeId, Payload, Protocol, Recipients};
 
 use super::Node;
-use crate::load::probe::{LeaderProbe, PING};
+use crate::load::probe::{Inquiry, LeaderProbe, PING};
 use crate::replica::machine::Machine;
 
 impl<P: Protocol, M: Machine> Node<P, M> {
@@ -13,7 +13,8 @@ impl<P: Protocol, M: Machine> Node<P, M> {
         if let Some(probe) = LeaderProbe::read(LeaderProbe::QUESTION, head) {
             self.probes.insert(head.from, probe);
         } else if head.kind == PING {
-            self.outbox.transmit(Recipients::One(head.from), Head { from: self.id, ..*head }, Payload::EMPTY);
+            let echo = Inquiry::echo(head, self.id, |inquiry| self.has(head.from, inquiry));
+            self.outbox.transmit(Recipients::One(head.from), echo, Payload::EMPTY);
         } else {
             self.stats.malformed += 1;
         }
@@ -32,6 +33,16 @@ impl<P: Protocol, M: Machine> Node<P, M> {
                 self.outbox.transmit(Recipients::One(client), head, Payload::EMPTY);
             }
         }
+    }
+
+    /// Returns whether a batch will get a response without a further copy. One of this turn leaves after the echo.
+    fn has(&self, client: NodeId, Inquiry { sequence, is_of_reads, .. }: Inquiry) -> bool {
+        if is_of_reads {
+            return self.reads.has(client, sequence);
+        }
+        let mut answers = self.service.answers.iter().filter(|answer| answer.client == client);
+        self.is_working_on(client, sequence)
+            || answers.any(|answer| (answer.first..answer.first + answer.batches).contains(&sequence))
     }
 
     fn is_working_on(&self, client: NodeId, sequence: u64) -> bool {

@@ -7,13 +7,16 @@
 
 use std::collections::VecDeque;
 
-use quorumbench_protocols::{Frame, Head, Input, Nanos, Protocol, ReadAnswer, ReadMode, ReadOutcome, Recipients, Slot};
+use quorumbench_protocols::{
+    Frame, Head, Input, Nanos, NodeId, Protocol, ReadAnswer, ReadMode, ReadOutcome, Recipients, Slot,
+};
 
 use super::Node;
 use super::budget::TurnBudget;
 use crate::load::batch::{BatchHead, Commands};
 use crate::load::bundle;
 use crate::load::request::Request;
+use crate::load::stubs::padded;
 use crate::replica::machine::Machine;
 
 /// Rounds of reads, oldest first. Batches of one mode that arrive in one turn form a round, for which the protocol is asked
@@ -107,6 +110,16 @@ impl ReadQueue {
     }
 }
 
+impl ReadQueue {
+    /// Returns whether a batch of reads waits here.
+    pub(super) fn has(&self, client: NodeId, sequence: u64) -> bool {
+        let mut frames = self.ready.iter().chain(self.rounds.iter().flat_map(|round| &round.frames));
+        frames.any(|frame| {
+            frame.head.from == client && BatchHead::read(&frame.body).is_some_and(|head| head.sequence == sequence)
+        })
+    }
+}
+
 impl<P: Protocol, M: Machine> Node<P, M> {
     /// Queues a batch of reads, or tells its client "busy".
     pub(super) fn on_read(&mut self, mode: ReadMode, sequence: u64, frame: Frame) {
@@ -171,7 +184,9 @@ impl<P: Protocol, M: Machine> Node<P, M> {
         self.service.machine.read(&head, Commands::new(&head, &frame.body), &mut self.service.results);
         let served = Request::Served { sequence: head.sequence, slot: self.service.delivered }.head(self.id);
         let served = Head { group: self.group, ..served };
-        self.outbox.transmit(Recipients::One(frame.head.from), served, self.service.results.split().freeze().into());
+        let omitted = self.service.machine.omitted_in(&self.service.results);
+        let results = padded(self.service.results.split().freeze(), omitted);
+        self.outbox.transmit(Recipients::One(frame.head.from), served, results);
         self.stats.reads += u64::from(head.commands);
     }
 }

@@ -69,6 +69,8 @@ pub(super) struct Taking {
     pub(super) slot: Slot,
     /// This buffer belongs to the driver, not to a pool.
     pub(super) bytes: BytesMut,
+    /// The bytes that the stubs in the sessions omit.
+    pub(super) omitted: usize,
 }
 
 /// An "applied" answer to one client, extended while consecutive batches follow.

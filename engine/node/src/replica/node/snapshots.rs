@@ -11,6 +11,7 @@ use quorumbench_protocols::{Input, LogSize, Nanos, Protocol};
 
 use super::Node;
 use super::service::Taking;
+use crate::load::stubs::padded;
 use crate::replica::machine::Machine;
 use crate::replica::session::Sessions;
 use crate::settings::SnapshotBasis;
@@ -41,7 +42,7 @@ impl SnapshotPolicy {
 ///
 /// A replica then needs a disk of eight times its state, for the log, spare segments, and two snapshots while a new one
 /// is written.
-const SNAPSHOT_GROWTH: u64 = 4;
+pub const SNAPSHOT_GROWTH: u64 = 4;
 
 impl<P: Protocol, M: Machine> Node<P, M> {
     /// Adds thresholds at which a snapshot is taken only if the log has also grown to four times the size of the last one.
@@ -109,8 +110,9 @@ impl<P: Protocol, M: Machine> Node<P, M> {
         let lost = Sessions::default();
         let sessions = if self.service.mutant.is(Mutant::R12b) { &lost } else { &self.service.sessions };
         sessions.encode(&mut bytes);
+        let omitted = sessions.kept_results().map(|results| self.service.machine.omitted_in(results)).sum();
         self.service.since = LogSize::default();
-        self.continue_snapshot(now, Taking { slot: self.service.delivered, bytes });
+        self.continue_snapshot(now, Taking { slot: self.service.delivered, bytes, omitted });
     }
 
     /// Takes one step, or all of them if the protocol cannot keep its log meanwhile.
@@ -124,8 +126,9 @@ impl<P: Protocol, M: Machine> Node<P, M> {
         }
         self.stats.snapshots += 1;
         self.wants_snapshot = false;
-        self.service.snapshot_bytes = taking.bytes.len() as u64;
-        self.step(now, Input::Snapshot { slot: taking.slot, body: &taking.bytes.freeze().into() });
+        let body = padded(taking.bytes.freeze(), taking.omitted + self.service.machine.omitted_in_snapshot());
+        self.service.snapshot_bytes = body.len() as u64;
+        self.step(now, Input::Snapshot { slot: taking.slot, body: &body });
         self.protocol.keep_log_after(None);
     }
 }

@@ -1,7 +1,6 @@
 //! Turns the replies of members into frames for the client, and into operations of the history.
 
 use std::io;
-use std::sync::atomic::Ordering;
 
 use bytes::Bytes;
 use quorumbench_harness::cluster::reports::system::{RecordedOperation, hash_of};
@@ -106,7 +105,6 @@ impl Gateway {
 
     fn on_success(&mut self, request: &OpenRequest, reply: &SystemReply) {
         let now = self.clock.now();
-        self.service.successes.fetch_add(1, Ordering::Relaxed);
         let is_read = matches!(reply, SystemReply::Value(_));
         let took_ns = now.saturating_since(request.sent_at);
         let quickest_ns = &mut self.quickest_ns[usize::from(is_read)];

@@ -99,7 +99,8 @@ impl Table {
 
     /// Takes the next step of a snapshot, about as long as copying `budget` bytes, and returns whether it was the last. Together
     /// the steps visit the keys and values that the table had at the first of them, in the order of the keys.
-    pub(super) fn snapshot_step(&mut self, mut budget: usize, mut visit: impl FnMut(&[u8], &[u8])) -> bool {
+    /// `visit` returns any further bytes that an entry counts for.
+    pub(super) fn snapshot_step(&mut self, mut budget: usize, mut visit: impl FnMut(&[u8], &[u8]) -> usize) -> bool {
         if !self.is_taking_snapshot() {
             self.walk = Some(Walk::new(self.len, State::Fresh));
         }
@@ -122,7 +123,10 @@ impl Table {
     /// Visits all keys and values in the order of the keys.
     pub(super) fn visit_sorted(&self, mut visit: impl FnMut(&[u8], &[u8])) {
         let mut budget = usize::MAX;
-        Walk::new(self.len, State::Retired).step(&self.arena, &mut budget, |entry| visit(entry.key, entry.value));
+        Walk::new(self.len, State::Retired).step(&self.arena, &mut budget, |entry| {
+            visit(entry.key, entry.value);
+            0
+        });
     }
 
     /// Begins the lookup of a key, and asks for the memory of its slot.

@@ -44,7 +44,12 @@ impl Walk {
     }
 
     /// Advances by about the work of copying `budget` bytes, and deducts it. Returns whether all entries are visited.
-    pub(super) fn step(&mut self, arena: &Arena, budget: &mut usize, mut visit: impl FnMut(Entry<'_>)) -> bool {
+    pub(super) fn step(
+        &mut self,
+        arena: &Arena,
+        budget: &mut usize,
+        mut visit: impl FnMut(Entry<'_>) -> usize,
+    ) -> bool {
         while *budget > 0 {
             let mut cost = LOOK_COST;
             match &mut self.phase {
@@ -69,8 +74,7 @@ impl Walk {
                 Phase::Visit(sorted) if sorted.start < sorted.end => {
                     let entry = arena.entry(Address::in_low_bits(self.items[sorted.start]));
                     sorted.start += 1;
-                    visit(entry);
-                    cost += entry.key.len() + entry.value.len();
+                    cost += visit(entry) + entry.key.len() + entry.value.len();
                 }
                 _ => {
                     let Some(bucket) = self.buckets.pop() else { return true };

@@ -1,0 +1,69 @@
+//! The results that a measurement must settle, and the time that it may take.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use quorumbench_config::spec::keys::OUTSTANDING;
+use quorumbench_config::spec::metrics::Metric;
+use quorumbench_config::spec::{Point, Spec};
+use quorumbench_harness::results::Bounds;
+use quorumbench_harness::runner::job::Threshold;
+
+use crate::run::ladder::USUAL_RATES;
+
+/// The question of a config, as far as a single measurement answers it.
+pub(in crate::run) struct Goal {
+    /// The metrics that the question or the SLO names.
+    named: Vec<Metric>,
+    /// True if the question names none, so that the answer has the usual ones.
+    has_usual_metrics: bool,
+    pub(super) limits: Vec<Threshold>,
+    pub(super) precision: f64,
+    /// The time for one repetition of one point.
+    pub(super) budget: Duration,
+    /// The longest time for which a window waits for a cluster to recover.
+    pub(super) max_overtime: Duration,
+}
+
+impl Goal {
+    /// Returns the goal of a config's points, whose SLO has these limits.
+    pub(in crate::run) fn of(spec: &Spec, limits: &[Threshold]) -> Self {
+        let rule = spec.settling_rule();
+        Self {
+            named: spec.metrics().iter().copied().chain(limits.iter().map(|limit| limit.metric)).collect(),
+            has_usual_metrics: spec.metrics().is_empty(),
+            limits: limits.to_vec(),
+            precision: rule.precision,
+            budget: spec.budget_per_point(USUAL_RATES),
+            max_overtime: rule.budget.min(MAX_OVERTIME),
+        }
+    }
+
+    /// Returns the goal of a probe, which only tells whether a rate is sustained.
+    pub(in crate::run) fn of_probe(spec: &Spec) -> Self {
+        Self { named: Vec::new(), has_usual_metrics: false, limits: Vec::new(), ..Self::of(spec, &[]) }
+    }
+
+    /// Returns the latencies of a point that must settle, and the throughput of a closed loop.
+    pub(super) fn metrics(&self, point: &Point) -> Vec<Metric> {
+        let usual = ["p50", "p99"].into_iter().filter(|_| self.has_usual_metrics).map(Metric::known);
+        let mut metrics = Vec::new();
+        // The latency of a closed loop that saturates the cluster is that of its own queue.
+        for metric in self.named.iter().copied().chain(usual).filter(|_| !point.is_auto(&OUTSTANDING)) {
+            if metric.place.contains("/response_ns/") && !metrics.contains(&metric) {
+                metrics.push(metric);
+            }
+        }
+        metrics.extend((!point.load.arrival.is_open()).then(|| Metric::known("throughput")));
+        metrics
+    }
+
+    /// Returns the same bounds for all these latencies of a point, and others for its throughput.
+    pub(super) fn bounds(&self, point: &Point, of_latency: Bounds, of_throughput: Bounds) -> BTreeMap<String, Bounds> {
+        let metrics = self.metrics(point).into_iter().chain([Metric::known("throughput")]);
+        metrics.map(|it| (it.name.to_owned(), if it.more_is_better { of_throughput } else { of_latency })).collect()
+    }
+}
+
+/// A window with faults is recorded by the millisecond.
+const MAX_OVERTIME: Duration = Duration::from_secs(3600);

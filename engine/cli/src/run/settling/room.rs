@@ -1,0 +1,165 @@
+//! Gives the load generator more room where that was full, and keeps it if throughput rises.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use quorumbench_config::spec::keys::{DURATION, WARMUP};
+use quorumbench_config::spec::{Arrival, Point, Room, Run};
+use quorumbench_harness::cluster::Measured;
+use quorumbench_harness::results::Resource;
+use quorumbench_harness::runner::finished::RunError;
+use quorumbench_harness::runner::references::Instrument;
+use quorumbench_machines::host;
+
+use super::time::{MIN_WARMUP_LATENCIES, closed_latency};
+use super::{Attempt, Goal, Settling, Unsettled, is_of_load};
+
+impl<T: AsRef<Measured>> Settling<'_, '_, T> {
+    /// Returns the attempt with the least room that gives the highest throughput.
+    pub(super) fn grow_room(&mut self, attempt: Attempt<T>) -> Result<Attempt<T>, RunError> {
+        self.grow_room_by(attempt, Self::attempt)
+    }
+
+    /// Finds the room of a simulated closed loop by short windows without faults. Returns it with a window that suits its speed.
+    pub(super) fn probe_room(&mut self, instrument: Instrument) -> Result<Instrument, RunError> {
+        let Instrument { point, run, .. } = instrument;
+        let latency = point.commit_round_trip(&|_, _| Duration::ZERO) + point.cost.sync;
+        // Faults give each client a role, which further clients would change.
+        let ample = if point.faults().is_empty() { BTreeSet::new() } else { [Room::Clients].into() };
+        let first = self.probe(Instrument { point: point.without_faults(), run: probe_run(run, latency), ample })?;
+        let probed = self.grow_room_by(first, Self::probe)?;
+        let point = probed.instrument.point.clone().with_faults_of(&point);
+        let enough = Duration::from_secs_f64(MANY_COMMANDS / throughput(&probed).max(1.0)).max(MIN_WINDOW);
+        let is_steady = point.faults().is_empty() && !point.has_unsteady_links() && point.until_answered.is_none();
+        let mut run = run;
+        if is_steady && point.is_auto(&DURATION) && enough < run.duration {
+            let latency = closed_latency(&probed).unwrap_or_default();
+            let warmup =
+                if point.is_auto(&WARMUP) { (enough / 5).max(MIN_WARMUP_LATENCIES * latency) } else { run.warmup };
+            run = Run { warmup, duration: enough, ..run };
+        }
+        Ok(Instrument { point, run, ample: probed.instrument.ample })
+    }
+
+    fn grow_room_by(
+        &mut self,
+        mut attempt: Attempt<T>,
+        measure: fn(&mut Self, Instrument) -> Result<Attempt<T>, RunError>,
+    ) -> Result<Attempt<T>, RunError> {
+        while let Some((room, point)) = with_more_room(&attempt) {
+            if self.spent + attempt.cost > self.goal.budget {
+                self.lacks_room = true;
+                break;
+            }
+            let larger = match measure(self, Instrument { point, ..attempt.instrument.clone() }) {
+                Err(error) if is_of_load(&error) && attempt.instrument.point.cluster.protocol.is_system() => None,
+                larger => Some(larger?),
+            };
+            match larger.filter(|larger| self.has_gained(&attempt, larger)) {
+                Some(larger) => {
+                    attempt = larger;
+                    // Further clients or connections may have use for more commands in flight.
+                    attempt.instrument.ample.retain(|&other| other == Room::Clients && room != Room::Clients);
+                }
+                None => _ = attempt.instrument.ample.insert(room),
+            }
+        }
+        Ok(attempt)
+    }
+
+    /// Measures a closed loop for a few of its own response times.
+    fn probe(&mut self, instrument: Instrument) -> Result<Attempt<T>, RunError> {
+        let mut attempt = self.attempt(instrument)?;
+        for _ in 0..MAX_LONGER_PROBES {
+            let run = attempt.instrument.run;
+            let latency = closed_latency(&attempt).unwrap_or(run.duration);
+            if latency <= run.warmup / 2 {
+                break;
+            }
+            attempt = self.attempt(Instrument { run: probe_run(run, latency), ..attempt.instrument })?;
+        }
+        Ok(attempt)
+    }
+
+    fn has_gained(&self, before: &Attempt<T>, after: &Attempt<T>) -> bool {
+        let min_gain =
+            if before.instrument.point.is_virtual() { self.goal.precision.min(MIN_GAIN) } else { MIN_REAL_GAIN };
+        let was_held = before.record.late > 0 || before.record.is_behind();
+        let is_freed = was_held && after.record.late < before.record.late.max(1) && !after.record.is_behind();
+        let is_open = before.instrument.point.load.arrival.is_open();
+        is_open && is_freed || throughput(after) > (1.0 + min_gain) * throughput(before)
+    }
+}
+
+/// Describes a point whose load generator may have been too small.
+pub(super) fn unsettled(goal: &Goal, point: &Point) -> Unsettled {
+    Unsettled {
+        text: "a larger load generator may reach a higher throughput".into(),
+        bounds: goal.bounds(point, [None, Some(1.0)], [Some(1.0), None]),
+    }
+}
+
+/// Returns the first limit that was full and can grow, and the point with more of it.
+fn with_more_room<T: AsRef<Measured>>(attempt: &Attempt<T>) -> Option<(Room, Point)> {
+    let Instrument { point, ample, .. } = &attempt.instrument;
+    let rooms = [Room::Connections, Room::InFlight, Room::Clients].into_iter();
+    rooms
+        .filter(|room| !ample.contains(room) && was_full(*room, attempt))
+        .find_map(|room| Some((room, point.with_more(room)?)))
+}
+
+fn was_full<T: AsRef<Measured>>(room: Room, Attempt { instrument, outcome, record, .. }: &Attempt<T>) -> bool {
+    let (point, measured) = (&instrument.point, outcome.as_ref());
+    let resource = record.limit.as_ref().map(|limit| limit.resource);
+    let is_open = point.load.arrival.is_open();
+    match room {
+        _ if measured.failure.is_some() => false,
+        // A closed loop has a connection for each of its users, and in an outage any pool is full.
+        Room::Connections => {
+            let in_flight = measured.recording.tally.in_flight_ns as f64 / measured.window_ns as f64;
+            let is_full =
+                point.auto_connections().is_some_and(|connections| in_flight >= MIN_FULL * connections as f64);
+            is_open && is_full && point.faults().is_empty()
+        }
+        Room::InFlight if is_open => resource == Some(Resource::Outstanding) || record.late > 0 && !record.is_behind(),
+        // The rules know the speed of no resource inside a system, and a simulated probe costs less than a wrong guess.
+        Room::InFlight => {
+            let is_unknown = point.cluster.protocol.is_system() && point.faults().is_empty();
+            resource == Some(Resource::Outstanding) || is_unknown || point.is_virtual() && point.faults().is_empty()
+        }
+        Room::Clients => {
+            let threads_per_client = 1 + usize::from(point.has_driver());
+            let has_cores = point.replica_nodes() + 2 * point.load.clients * threads_per_client <= host::cores();
+            resource == Some(Resource::Generator) && (point.is_virtual() || has_cores)
+        }
+    }
+}
+
+/// Returns the commands per second. A simulated closed loop has them by Little's law, which the edges of a short window do not disturb.
+fn throughput<T: AsRef<Measured>>(attempt: &Attempt<T>) -> f64 {
+    let point = &attempt.instrument.point;
+    match (point.load.arrival, closed_latency(attempt)) {
+        (Arrival::Closed { outstanding }, Some(latency))
+            if point.is_virtual() && attempt.record.errors + attempt.record.shed == 0 =>
+        {
+            outstanding as f64 / latency.as_secs_f64()
+        }
+        _ => attempt.record.completed_per_s,
+    }
+}
+
+fn probe_run(run: Run, latency: Duration) -> Run {
+    let warmup = (4 * latency).max(MIN_PROBE_WARMUP);
+    Run { warmup, duration: 2 * warmup, ..run }
+}
+
+/// The gains that count, in a simulation and in real time. Four times the room brings far more where it was the bottleneck.
+const MIN_GAIN: f64 = 0.03;
+const MIN_REAL_GAIN: f64 = 0.15;
+/// The share of a pool that is in use on average, from which commands may wait for it.
+const MIN_FULL: f64 = 0.7;
+const MIN_PROBE_WARMUP: Duration = Duration::from_millis(20);
+const MAX_LONGER_PROBES: usize = 4;
+/// The commands that leave nothing to chance, and the shortest window that has several heartbeats.
+const MANY_COMMANDS: f64 = 2e6;
+const MIN_WINDOW: Duration = Duration::from_millis(200);
