@@ -174,9 +174,9 @@ impl<'a> Curve<'a> {
                 let result = &self.lightest().results[0];
                 warning_kinds().filter(|kind| result.is_warned(kind.code)).find_map(|kind| kind.understates)
             }
-            Some(Shortfall::Generator) => Some("the load generator was the bottleneck; add load.clients or hosts"),
+            Some(Shortfall::Generator) => Some("the load generator was the bottleneck; add cores or hosts"),
             Some(Shortfall::InFlightLimit) if self.compares_limits => None,
-            Some(Shortfall::InFlightLimit) => Some("load.in_flight_limit was the bottleneck; raise it"),
+            Some(Shortfall::InFlightLimit) => Some("the limit on commands in flight was the bottleneck"),
             Some(Shortfall::Emulation) => Some("the emulated links were the bottleneck; try network.mover \"netem\""),
             None => Some("no higher rate was measured"),
         }

@@ -13,19 +13,15 @@ use crate::info::SystemInfo;
 
 #[rustfmt::skip]
 pub(crate) const WARNING_KINDS: &[WarningKind] = &[
-    warning("empty_reads", "reads of a system found nothing, although their keys had been written, and the load deletes none",
-        "run with --check, and with --keep-logs to read the members' logs")
-        .marks(Failing, "found nothing for keys that exist").told("Empty reads: ").breaks_safety()
-        .raised_by(|it| empty_reads(it.measured.system.as_ref()?)),
-    warning("wrong_reads", "reads of a system returned values of a length that no write had",
-        "run with --check, which compares whole values")
-        .marks(Failing, "returned values that nobody wrote").told("Wrong reads: ").breaks_safety()
+    warning("wrong_reads", "reads of a system found nothing for keys that had been written, or values of a length that no write had",
+        "run with --check, which compares whole values, and with --keep-logs to read the members' logs")
+        .marks(Failing, "returned wrong values").told("Wrong reads: ").breaks_safety()
         .raised_by(|it| wrong_reads(it.measured.system.as_ref()?)),
     warning("server_errors", "a started system answered commands with errors that no fault explains, or lost their requests",
         "remove the cause that the quoted error names")
         .marks(Failing, "failed commands").measured_by(ERRORS).told("").of_overload()
         .raised_by(server_errors),
-    warning("warming_up", "a started system was still getting faster at the end of its warm-up", "raise run.warmup")
+    warning("warming_up", "a started system was still getting faster after a minute of warm-up", "give the members more cores, on which a JIT compiler ends sooner")
         .marks(Disturbing, "still warming up").told("Still warming up: ").understates("the members were still warming up")
         .raised_by(|it| warming_up(it.measured.system.as_ref()?)),
     warning("no_sync_delayed", "the fault slow-disk had no effect on a member of a system, which made no sync that the run can delay",
@@ -33,25 +29,13 @@ pub(crate) const WARNING_KINDS: &[WarningKind] = &[
         .raised_by(|it| no_sync_delayed(it.measured.system.as_ref()?)),
     warning("endpoint_lost", "an endpoint of the service did not respond for some time", "check that member").told("")
         .raised_by(|it| endpoint_lost(it.measured.system.as_ref()?)),
-    warning("new_leader", "a running cluster elected a leader under the load", "unless you caused it, read the members' logs").told("")
-        .raised_by(|it| new_leader(it.measured.system.as_ref()?)),
     warning("unknown_writes", "writes timed out at a member or lost their connection, and were sent again; some may have been applied twice",
         "check that your clients retry such writes, and can bear a repeated one").told("")
         .raised_by(|it| unknown_writes(it.measured.system.as_ref()?)),
-    warning("proxied", "several members responded at one address, so latencies include a proxy and forwarding",
-        "name the members")
-        .told("")
-        .raised_by(|it| proxied(it.measured.system.as_ref()?)),
-    warning("cached_reads", "stale reads went through a proxy, which may serve them from its cache",
-        "name the members, or set reads.mode to \"index\"").told("")
-        .raised_by(|it| cached_reads(it.point, it.measured.system.as_ref()?)),
-    warning("role_unknown", "this user may not ask the members for the leader, or a description cannot, so writes may take one more round trip",
-        "name only the leader, authenticate with etcd's role root, or write `leads` without a placeholder").told("")
-        .raised_by(|it| role_unknown(it.point, it.measured.system.as_ref()?)),
-    warning("login_expired", "requests were rejected and sent again because their authentication token had expired",
-        "give tokens a longer lifetime")
-        .told("")
-        .raised_by(|it| login_expired(it.measured.system.as_ref()?)),
+    warning("forwarded",
+        "requests went through a proxy, or the leader was unknown or not among the endpoints, so latencies include another round trip",
+        "name all members; for etcd, authenticate with the role root; in a description, write `leads` without a placeholder").told("")
+        .raised_by(|it| forwarded(it.point, it.measured.system.as_ref()?)),
     warning("keys_left", "the run could not remove its keys, or an unresponsive member may still commit some",
         "remove the keys once the members are back").told("")
         .raised_by(|it| keys_left(it.point, it.measured.system.as_ref()?)),
@@ -61,8 +45,6 @@ pub(crate) const WARNING_KINDS: &[WarningKind] = &[
         "if the members have memory to spare, raise `max_open_bytes` and `max_bytes`").told("")
         .raised_by(|it| throttled(it.point, it.measured.system.as_ref()?)),
     EVENTS_MISSING,
-    warning("forwarded", "the leader was not among the endpoints, so writes took one more round trip", "name all members").told("")
-        .raised_by(|it| forwarded(it.measured.system.as_ref()?)),
 ];
 
 const EVENTS_MISSING: WarningKind = warning(
@@ -73,14 +55,13 @@ const EVENTS_MISSING: WarningKind = warning(
 )
 .told("");
 
-fn empty_reads(report: &SystemReport) -> Option<String> {
-    let reads = thousands(report.counts.empty_reads as f64);
-    (report.counts.empty_reads > 0).then(|| format!("{reads} reads found nothing, although their keys exist"))
-}
-
 fn wrong_reads(report: &SystemReport) -> Option<String> {
-    let reads = thousands(report.counts.wrong_reads as f64);
-    (report.counts.wrong_reads > 0).then(|| format!("{reads} reads returned a value of a length that no write had"))
+    let kinds = [
+        (report.counts.empty_reads, "found nothing, although their keys exist"),
+        (report.counts.wrong_reads, "returned a value of a length that no write had"),
+    ];
+    let seen = kinds.into_iter().filter(|&(reads, _)| reads > 0);
+    listed(seen.map(|(reads, what)| format!("{} reads {what}", thousands(reads as f64))))
 }
 
 fn server_errors(Repetition { measured, record, .. }: &Repetition<'_>) -> Option<String> {
@@ -99,7 +80,7 @@ fn no_sync_delayed(report: &SystemReport) -> Option<String> {
 fn warming_up(report: &SystemReport) -> Option<String> {
     let warm_up = report.warm_up.filter(|warm_up| warm_up.is_unsettled)?;
     let (took, requests) = (time_text(warm_up.took.as_nanos() as f64), thousands(warm_up.requests as f64));
-    Some(format!("the members were still getting faster after {took} and {requests} requests; raise run.warmup"))
+    Some(format!("the members were still getting faster after {took} and {requests} requests"))
 }
 
 fn endpoint_lost(report: &SystemReport) -> Option<String> {
@@ -112,19 +93,11 @@ fn endpoint_lost(report: &SystemReport) -> Option<String> {
     Some(format!("no response from {}", listed(absences)?))
 }
 
-fn new_leader(report: &SystemReport) -> Option<String> {
-    let elections = report.elections.iter().skip(1).filter(|election| election.at >= start(report)).map(|election| {
-        // A single endpoint may be a load balancer.
-        let leader = if report.endpoints.len() > 1 { election.leader } else { None };
-        let leader = leader.map_or("a member", |leader| &report.endpoints[leader]);
-        format!("{leader} at {} in term {}", time(report, election.at), election.term)
-    });
-    Some(format!("the cluster elected {}", listed(elections)?))
-}
-
-fn proxied(report: &SystemReport) -> Option<String> {
+fn proxied(point: &Point, report: &SystemReport) -> Option<String> {
     let proxies = listed(report.proxies.iter().map(|&proxy| report.endpoints[proxy].clone()))?;
-    Some(format!("several members respond at {proxies}, so the latencies include a proxy"))
+    let has_stale_reads = point.read_share() > 0.0 && point.reads.mode == ReadsMode::Stale;
+    let cache = if has_stale_reads { ", which may have served the stale reads from its cache" } else { "" };
+    Some(format!("several members respond at {proxies}, so the latencies include a proxy{cache}; name the members"))
 }
 
 fn role_unknown(point: &Point, report: &SystemReport) -> Option<String> {
@@ -137,16 +110,10 @@ fn role_unknown(point: &Point, report: &SystemReport) -> Option<String> {
     report.is_denied.then(|| text.into())
 }
 
-fn login_expired(report: &SystemReport) -> Option<String> {
-    (report.counts.expired > 0).then(|| {
-        let requests = thousands(report.counts.expired as f64);
-        format!("{requests} requests were sent again because their authentication token had expired")
-    })
-}
-
-fn forwarded(report: &SystemReport) -> Option<String> {
+fn forwarded(point: &Point, report: &SystemReport) -> Option<String> {
     let text = "the leader is not among the endpoints, so each write took one more round trip; name all members";
-    report.is_forwarded.then(|| text.into())
+    let texts = [proxied(point, report), role_unknown(point, report), report.is_forwarded.then(|| text.into())];
+    texts.into_iter().flatten().next()
 }
 
 fn unknown_writes(report: &SystemReport) -> Option<String> {
@@ -157,13 +124,6 @@ fn unknown_writes(report: &SystemReport) -> Option<String> {
         count => format!("{} writes were", thousands(count as f64)),
     };
     Some(format!("{writes} sent again after a timeout or a lost connection, and may have been applied twice"))
-}
-
-fn cached_reads(point: &Point, report: &SystemReport) -> Option<String> {
-    let has_stale_reads = point.read_share() > 0.0 && point.reads.mode == ReadsMode::Stale;
-    let text = "a proxy may have served the stale reads from its cache, as etcd's gRPC proxy does; name the \
-                   members to measure them";
-    (has_stale_reads && !report.proxies.is_empty()).then(|| text.into())
 }
 
 fn keys_left(point: &Point, report: &SystemReport) -> Option<String> {

@@ -222,7 +222,7 @@ fn growing_queue(point: &Point, metric: Metric) -> Option<Obstacle> {
 
 /// Finds commands that timed out in a fault. Of two settings with the same downtime, one that loses none is the better.
 fn timeouts(point: &Point, metric: Metric) -> Option<Obstacle> {
-    let doubt = point.doubts(metric).into_iter().find(|doubt| doubt.kind.code == "unanswered")?;
+    let doubt = point.doubts(metric).into_iter().find(|doubt| doubt.kind.code == "errors")?;
     Some(Obstacle { is_void_if_shared: true, ..Obstacle::new(ObstacleKind::Doubt, doubt.kind.mark) })
 }
 

@@ -189,7 +189,7 @@ pub(super) fn difference(all: &Cells<'_>, cells: [&Cell<'_>; 2]) -> Difference {
     // Waiting for `load.in_flight_limit` is no disturbance if that limit is the setting being compared.
     let compares_limits = cells[0].point.axis("in_flight_limit") != cells[1].point.axis("in_flight_limit");
     let disturbs =
-        |kind: &WarningKind| kind.severity == WarningSeverity::Disturbing && !(compares_limits && kind.code == "late");
+        |kind: &WarningKind| kind.severity == WarningSeverity::Disturbing && !(compares_limits && kind.is_of_generator);
     let is_disturbed = worse.handicap(&cells, disturbs).is_some();
     let is_luck = cells[0].is_zero_by_chance(all.metric, other) || cells[1].is_zero_by_chance(all.metric, base);
     let is_luck = is_luck || cells.iter().all(|cell| is_backoff(cell, all.metric)) && difference.factor() < MAX_BACKOFF;

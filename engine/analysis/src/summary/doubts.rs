@@ -83,7 +83,7 @@ impl<'a> Doubts<'a> {
             say(&format!(" {letter} {}{count}", kind.example));
         }
         for kind in shared.into_iter().filter(|kind| self.rows.iter().any(|row| is_noted(row, kind.code))) {
-            let count = if kind.runs < runs || runs > 1 && kind.code == "unanswered" {
+            let count = if kind.runs < runs {
                 format!(" (in {} of {runs} runs, here the first)", kind.runs)
             } else {
                 String::new()

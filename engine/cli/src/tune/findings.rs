@@ -7,8 +7,9 @@ pub(crate) use quorumbench_analysis::evidence::Evidence;
 use quorumbench_analysis::limits::Limit;
 use quorumbench_analysis::lines::{Entry, Line, Role};
 use quorumbench_analysis::lists::bounds;
+use quorumbench_config::spec::keys::CLIENTS;
 use quorumbench_config::spec::metrics::Scale;
-use quorumbench_config::spec::{Key, Point, Value};
+use quorumbench_config::spec::{Key, Value};
 use quorumbench_config::text::thousands;
 
 use super::caps::BatchLimits;
@@ -235,10 +236,10 @@ fn slo(outcome: &TuneOutcome, plan: &Plan) -> Option<String> {
 
 /// Returns advice on making the clients faster. In virtual time each has a core of its own, and there is none to pin.
 fn relief_of_clients(space: &Space) -> &'static str {
-    if space.spec.points().iter().any(Point::is_virtual) {
-        "Share the load among more clients (load.clients)"
-    } else {
-        "Give clients cores of their own (cluster.pin), or fewer replicas"
+    match space.spec.points().iter().find(|point| point.is_virtual()) {
+        Some(point) if point.is_auto(&CLIENTS) => "Give the clients faster cores or NICs",
+        Some(_) => "Share the load among more clients (load.clients)",
+        None => "Give clients cores of their own (cluster.pin), or fewer replicas",
     }
 }
 

@@ -218,8 +218,7 @@ fn lowest_rate_note(plan: &Plan, contenders: &[Contender]) -> Option<String> {
     ceilings.find(|ceiling| ceiling.rate.is_none() && ceiling.beyond <= Some(plan.lowest_rate()))?;
     let [rate, commands] = [plan.lowest_rate(), commands].map(thousands);
     Some(format!(
-        "no rate below {rate} commands/s was tried, because a {percentile} needs {commands} commands; a longer run.duration \
-         allows lower rates"
+        "no rate below {rate} commands/s was tried, because a {percentile} needs {commands} commands in a window"
     ))
 }
 

@@ -22,7 +22,6 @@ pub static FAMILY: Family = Family {
     parts: &[results::PART],
     tables: results::TABLES,
     title: "Editing",
-    warning_kinds: results::WARNING_KINDS,
     main: &["throughput", "p99", "update-bytes"],
     ..Family::EMPTY
 };

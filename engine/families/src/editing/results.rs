@@ -6,7 +6,7 @@ use quorumbench_config::spec::metrics::{Metric, Needs, Table, less};
 use quorumbench_config::spec::{MachineName, Point};
 use quorumbench_harness::check::witness::WitnessViolation;
 use quorumbench_harness::cluster::Measured;
-use quorumbench_harness::diagnosis::doubts::{WarningKind, warning};
+use quorumbench_harness::diagnosis::rules::check::UNCHECKED;
 use quorumbench_harness::family::{Checked, Findings, LinePart};
 use quorumbench_harness::results::PointRecord;
 use schemars::{JsonSchema, SchemaGenerator};
@@ -36,15 +36,6 @@ const METRICS: &[Metric] = &[
         .rank(0),
     less("largest-merge", "/text/largest_merge", Number, "most updates merged at once").rank(1),
 ];
-
-pub(super) const WARNING_KINDS: &[WarningKind] = &[EDITOR_WAITS];
-
-const EDITOR_WAITS: WarningKind = warning(
-    "editor_waits",
-    "an editor still lacked an update at the end, so its text was not checked",
-    "end the faults sooner",
-)
-.told("");
 
 /// The work of the editors in the window.
 #[derive(Serialize, JsonSchema)]
@@ -78,8 +69,8 @@ fn findings(point: &Point, measured: &Measured, check: bool) -> Result<Option<Fi
         longest_merge_ns: notes().filter_map(|notes| notes.longest_merge_ns).max(),
         largest_merge: notes().map(|notes| notes.largest_merge).max().unwrap_or(0),
     };
-    let waiting = all.iter().find(|(_, notes)| notes.is_waiting).map(|(replica, _)| {
-        EDITOR_WAITS.warn(format!("replica {replica} still lacked an update at the end, so its text was not checked"))
+    let waiting = all.iter().find(|(_, notes)| check && notes.is_waiting).map(|(replica, _)| {
+        UNCHECKED.warn(format!("replica {replica} still lacked an update at the end, so its text was not checked"))
     });
     let checked = notes().filter(|notes| check && !notes.is_waiting).map(|notes| notes.known_edits).max();
     Ok(Some(Findings {

@@ -16,8 +16,10 @@ use super::timing::{Transfer, Trips};
 pub(super) const PART: LinePart = LinePart {
     key: "transactions",
     of: |point, measured, _| {
-        Ok(TransactionResult::of(point, measured)
-            .map(|result| Findings { value: json!(result), ..Findings::default() }))
+        Ok(TransactionResult::of(point, measured).map(|result| {
+            let warnings = Vec::from_iter(super::warnings::short_vote_timeout(point, measured, &result));
+            Findings { value: json!(result), warnings, ..Findings::default() }
+        }))
     },
     schema: SchemaGenerator::subschema_for::<TransactionResult>,
 };

@@ -153,14 +153,12 @@ fn measure(
     let completed = result.completed_per_s * result.window_ns as f64 / 1e9 / result.commands.max(1) as f64;
     // By the utilisation law, the offered rate needs more than all of a resource, even if this window drew fewer updates.
     let of_offered = result.completed_per_s / broadcast.rate.unwrap_or_default();
-    if let Some((_, full)) = fullest.as_ref().filter(|(share, _)| *share >= FULL && share.min(1.0) > of_offered) {
-        result.warnings.push(warnings::SATURATED.warn(&full.evidence));
-    }
+    let is_saturated = fullest.as_ref().is_some_and(|(share, _)| *share >= FULL && share.min(1.0) > of_offered);
     // The same law tells a burst from an overload where the config states every resource.
     let has_room =
         point.is_virtual() && fullest.as_ref().is_some_and(|(share, _)| *share < MAX_SAFE_LOAD * of_offered.min(1.0));
     let lacks_updates = misses_more_than_by_chance(&broadcast, &result, completed) && result.has_growing_queue();
-    if result.commands > 0 && !has_room && (result.is_behind() || lacks_updates) {
+    if result.commands > 0 && !has_room && (is_saturated || result.is_behind() || lacks_updates) {
         result.warnings.push(OVERLOADED.warn(overload_text(completed.min(of_offered))));
     }
     let bottleneck = match fullest {

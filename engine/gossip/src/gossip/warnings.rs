@@ -7,7 +7,7 @@ use quorumbench_harness::diagnosis::doubts::{
     Found, Source, WarningKind, WarningSeverity, found, loss_or_violation, warning,
 };
 use quorumbench_harness::diagnosis::rules::trials::{missed_cycles, of_trials};
-use quorumbench_harness::results::{self, PointWarning, Real};
+use quorumbench_harness::results::{PointWarning, Real};
 use serde_json::Value as Json;
 
 use super::keys::{INTERVAL, UPDATE_RATE};
@@ -36,23 +36,14 @@ const NIC_TOO_SLOW: WarningKind = warning(
 .marks(WarningSeverity::Failing, "beyond the NIC")
 .told("");
 
-pub(super) const SATURATED: WarningKind = warning(
-    results::SATURATED,
-    "the rate of a stream of gossip needs more than all of some resource",
-    "lower load.rate",
-)
-.of_overload();
-
 #[rustfmt::skip]
 pub(super) const WARNING_KINDS: &[WarningKind] = &[
     loss_or_violation(REACH, None, "missed nodes"),
-    found("never-started", Source::LossOrViolation(Some("/epidemic/trials"))),
     SPLIT_VIEW,
     found("stream-residue", Source::Line(missed_by_stream))
         .marks(WarningSeverity::Failing, "missed nodes").unless_shared().measured_by(&["stream-residue"]).reaches(hides_missed_nodes),
     LOCAL_HOPS,
     NIC_TOO_SLOW,
-    SATURATED,
 ];
 
 /// The share of messages on the transport below which those in memory decide the time of eager push.

@@ -2,9 +2,7 @@
 
 use quorumbench_config::spec::Point;
 use quorumbench_harness::cluster::DriveError;
-use quorumbench_harness::diagnosis::rules::links::{DROPPED_FRAMES, dropped_text};
 use quorumbench_harness::diagnosis::rules::trials::{missed_cycles, of_trials};
-use quorumbench_harness::results::PointWarning;
 use quorumbench_harness::runner::Runner;
 use quorumbench_harness::runner::finished::{Finished, RunError};
 use quorumbench_harness::runner::job::{Job, PointRun};
@@ -15,7 +13,7 @@ use serde_json::Value as Json;
 
 use super::hosts;
 use super::keys::PERIOD;
-use super::results::{DETECTION_SCHEMA, Detection, DetectionLine};
+use super::results::{DETECTION_SCHEMA, DetectionLine};
 use super::settings::Swim;
 use super::virtual_time::in_virtual_time;
 
@@ -44,10 +42,10 @@ fn measure(job: &mut Job<'_>, point: &Point) -> Result<DetectionLine, DriveError
     let (detection, healing, joining) = (tally.detection(), tally.healing(), tally.joining());
     let mut warnings = match &real {
         Some(real) => of_trials(real).into_iter().chain(missed_cycles(real, &PERIOD)).collect(),
-        None => Vec::from_iter(dropped_text(tally.dropped_frames).map(|text| DROPPED_FRAMES.warn(text))),
+        None => Vec::new(),
     };
     let clocks = hosts.as_ref().and_then(|hosts| hosts.warning(swim.period, &PERIOD));
-    warnings.extend(clocks.into_iter().chain(unfinished(&detection)));
+    warnings.extend(clocks);
     Ok(DetectionLine {
         schema: DETECTION_SCHEMA.into(),
         name: job.experiment.spec.name().into(),
@@ -62,14 +60,5 @@ fn measure(job: &mut Job<'_>, point: &Point) -> Result<DetectionLine, DriveError
         healing,
         joining,
         hosts,
-    })
-}
-
-fn unfinished(&Detection { unfinished, crashes, .. }: &Detection) -> Option<PointWarning> {
-    (unfinished > 0).then(|| {
-        super::warnings::UNFINISHED.warn(format!(
-            "{unfinished} of {crashes} crashes are missing from the time until all members knew: their \
-             trial ended first (see swim.periods_after), or no member remained"
-        ))
     })
 }

@@ -1,6 +1,6 @@
 //! Warnings of failure detection, which every answer names.
 
-use quorumbench_harness::diagnosis::doubts::{Found, Source, WarningKind, found, loss_or_violation, warning};
+use quorumbench_harness::diagnosis::doubts::{Found, Source, WarningKind, found, loss_or_violation};
 use serde_json::Value as Json;
 
 pub(super) const WARNING_KINDS: &[WarningKind] = &[
@@ -8,14 +8,7 @@ pub(super) const WARNING_KINDS: &[WarningKind] = &[
     found("unknown_crashes", Source::Line(unknown_crashes)),
     found("unhealed", Source::Line(unhealed)),
     found("unjoined", Source::Line(unjoined)),
-    UNFINISHED,
 ];
-
-pub(super) const UNFINISHED: WarningKind = warning(
-    "unfinished",
-    "a trial of SWIM ended before all members knew of a crash, so the time until all knew leaves that crash out",
-    "raise swim.periods_after",
-);
 
 fn unknown_crashes(line: &Json) -> Option<Found> {
     let (unknown, all) = line["detection"]["unfinished"].as_f64().zip(line["detection"]["crashes"].as_f64())?;

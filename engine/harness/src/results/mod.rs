@@ -39,7 +39,7 @@ pub use point::setting_of;
 pub(crate) use point::{Baseline, LinkStats, Polling};
 pub use point::{CommandCost, EventLine, FaultLine, Histograms, Leaders, Packets, StorageStats};
 pub(crate) use point_warning::CPU_QUOTA;
-pub use point_warning::SATURATED;
+pub use point_warning::current_code;
 pub use point_warning::{OVERLOADED, PointWarning};
 pub use quorumbench_config::spec::metrics::POINT_SCHEMA;
 pub use quorumbench_config::text::histograms::{decode_histogram, encode_histogram};

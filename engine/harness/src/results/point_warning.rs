@@ -10,8 +10,33 @@ use serde_json::Value as Json;
 // The codes by which a record tells whether its rate was sustained.
 pub(crate) const CPU_QUOTA: &str = "cpu_quota";
 pub const OVERLOADED: &str = "overloaded";
-/// The code of a resource that is too small for the offered rate.
-pub const SATURATED: &str = "saturated";
+
+/// The codes of stored runs that are now a part of another warning, with that one's code.
+#[rustfmt::skip]
+const MERGED: &[(&str, &[&str])] = &[
+    ("disturbed", &["malformed_frames"]),
+    ("fast_sync", &["memory_disk"]),
+    ("forwarded", &["cached_reads", "proxied", "role_unknown"]),
+    ("generator_limited", &["late"]),
+    ("late_rounds", &["stalled_hosts"]),
+    ("leader_changed", &["new_leader", "no_leader"]),
+    ("loose_clocks", &["coarse_link"]),
+    ("not_settled", &["slow_start", "unsettled_connection"]),
+    ("overloaded", &["saturated"]),
+    ("partly_relayed", &["nothing_relayed", "rerouted"]),
+    ("protocol_stall", &["client_stall"]),
+    ("replica_lagged", &["lag_grows"]),
+    ("shared_cores", &["client_beside_replica"]),
+    ("shared_hosts", &["local_client"]),
+    ("snapshot_stall", &["snapshot_write_stall"]),
+    ("timeout_too_short", &["short_vote_timeout"]),
+    ("wrong_reads", &["empty_reads"]),
+];
+
+/// Returns the code under which the table of warnings has a stored one.
+pub fn current_code(stored: &str) -> &str {
+    MERGED.iter().find(|(_, former)| former.contains(&stored)).map_or(stored, |(code, _)| code)
+}
 
 /// A reason to doubt a result.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -40,7 +65,7 @@ impl PointWarning {
 
     /// Returns the explanation of a stored line's warning with this code.
     pub fn text_in<'a>(line: &'a Json, code: &str) -> Option<&'a str> {
-        stored_in(line).map(split).find(|(own, _)| *own == code).map(|(_, text)| text)
+        stored_in(line).map(split).find(|(own, _)| current_code(own) == code).map(|(_, text)| text)
     }
 
     pub fn code(&self) -> &str {
@@ -106,9 +131,16 @@ mod tests {
     }
 
     #[test]
+    fn a_merged_warning_of_a_stored_run_keeps_its_code_and_its_effect() {
+        let line = json!({"warnings": ["empty_reads: 3 reads"]});
+        assert_eq!(PointWarning::text_in(&line, "wrong_reads"), Some("3 reads"));
+        assert_eq!(PointWarning::all_in(&line).next().expect("a warning").code(), "empty_reads");
+    }
+
+    #[test]
     fn a_code_matches_only_whole() {
-        let line = json!({"warnings": [PointWarning::new("late_rounds", "one"), PointWarning::new("late", "two")]});
-        assert_eq!(PointWarning::text_in(&line, "late"), Some("two"));
+        let line = json!({"warnings": [PointWarning::new("late_rounds", "one"), PointWarning::new("late_r", "two")]});
+        assert_eq!(PointWarning::text_in(&line, "late_r"), Some("two"));
         assert_eq!(PointWarning::text_in(&line, "rounds"), None);
     }
 }

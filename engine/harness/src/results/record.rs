@@ -232,7 +232,7 @@ impl PointRecord {
     }
 
     pub fn is_warned(&self, code: &str) -> bool {
-        self.warnings.iter().any(|warning| warning.code() == code)
+        self.warnings.iter().any(|warning| super::current_code(warning.code()) == code)
     }
 
     /// Returns true for results simulated in virtual time, which never compare with measured ones.

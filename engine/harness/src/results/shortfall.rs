@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 
 use super::bottleneck::Resource;
 use super::percentiles::Percentiles;
-use super::point_warning::{CPU_QUOTA, OVERLOADED, SATURATED};
+use super::point_warning::{CPU_QUOTA, OVERLOADED};
 use super::record::PointRecord;
 use quorumbench_config::text::histograms::decode_histogram;
 
@@ -48,7 +48,9 @@ impl PointRecord {
     /// Returns whether a queue grew through the window.
     pub fn is_behind(&self) -> bool {
         let lacks_answers = self.is_overloaded() || self.commands >= MANY_COMMANDS && self.missing_share() > 0.01;
-        self.completed_per_s == 0.0 || self.is_warned(SATURATED) || lacks_answers && self.has_growing_queue()
+        // A stream gets that warning only for a queue, or for a resource that is too small.
+        let is_stream_behind = self.is_stream() && self.is_warned(OVERLOADED);
+        self.completed_per_s == 0.0 || is_stream_behind || lacks_answers && self.has_growing_queue()
     }
 
     /// Returns whether fewer commands were answered in the window than were due in it, beyond chance.

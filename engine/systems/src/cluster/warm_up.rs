@@ -101,7 +101,16 @@ impl Progress {
         }
         let steps = self.counts.len() - 1;
         let has_reached_goal = || self.has_rate_at(steps, self.goal.per_s) || elapsed >= self.goal.time;
-        elapsed >= MAX_GROWTH * self.goal.planned || steps >= MIN_STEPS && has_reached_goal() && !self.is_rising()
+        let is_warm = || has_reached_goal() || self.has_stayed_level();
+        elapsed >= MAX_GROWTH * self.goal.planned || steps >= MIN_STEPS && is_warm() && !self.is_rising()
+    }
+
+    /// Returns whether the rate has not risen in so many requests that a JIT compiler would have shown itself.
+    fn has_stayed_level(&self) -> bool {
+        let steps = self.counts.len() - 1;
+        let quarter = steps / 4;
+        self.counts[steps] >= MAX_INTERPRETED_REQUESTS
+            && self.rate(0, quarter.min(MIN_STEPS)) >= MIN_LEVEL_SHARE * self.rate(steps - quarter, steps)
     }
 
     fn findings(&self) -> WarmUp {
@@ -264,6 +273,10 @@ const STEPS: u32 = 60;
 const MIN_STEPS: usize = 4;
 /// The share of a rate that counts as reaching it.
 const MIN_SHARE: f64 = 0.9;
+/// The calls after which HotSpot compiles a method with all optimisations (`Tier4CompileThreshold`).
+const MAX_INTERPRETED_REQUESTS: u64 = 15_000;
+/// The share of the last rate that a system without a JIT compiler has from the start.
+const MIN_LEVEL_SHARE: f64 = 0.75;
 const OUTSTANDING: usize = 32;
 const MAX_VALUE_BYTES: usize = 128;
 const MAX_REQUESTS: u64 = 1_000_000;
@@ -298,6 +311,13 @@ mod tests {
     fn a_system_without_a_slow_start_costs_a_point_one_second() {
         let (trial, _) = simulate(TRIAL, |_, _| 500.0);
         assert_eq!(simulate(Goal::after(trial), |_, _| 500.0).0.took, Duration::from_secs(1));
+    }
+
+    #[test]
+    fn a_trial_ends_early_unless_its_rate_has_risen() {
+        let took = |per_s| simulate(TRIAL, per_s).0.took.as_secs_f64();
+        assert!(took(|_, _| 10_000.0) < 2.0);
+        assert!(took(|requests, _| if requests < 2000.0 { 2000.0 } else { 10_000.0 }) >= 15.0);
     }
 
     #[test]

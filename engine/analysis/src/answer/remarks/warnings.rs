@@ -43,6 +43,6 @@ mod tests {
             on_best(&groups_of(lines), "p50", None, find)
         };
         assert_eq!(marks(&["shared_hosts"]), [named("shared_hosts").expect("a warning").mark]);
-        assert_eq!(marks(&["too_few_samples"]), [""; 0], "a note changes no verdict");
+        assert_eq!(marks(&["shared_cores"]), [""; 0], "a note changes no verdict");
     }
 }

@@ -123,7 +123,7 @@ fn nearest(best: &Best, obstacle: &Obstacle, findings: &Findings) -> String {
         ObstacleKind::Failure if obstacle.missed.is_some() => ("meets the SLO", format!(" ({doubt})")),
         ObstacleKind::Overload => {
             let completed = 100.0 * (1.0 - obstacle.distance);
-            let doubt = if obstacle.may_be_stall { "; a longer run.duration would rule out stalls" } else { "" };
+            let doubt = if obstacle.may_be_stall { "; a stall may explain that" } else { "" };
             ("carries the load", format!(", which completes {completed:.0} % of it{doubt}"))
         }
         ObstacleKind::Failure if slo.is_some() && obstacle.missed_conditions == 0 => {

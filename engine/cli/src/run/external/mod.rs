@@ -25,7 +25,7 @@ use quorumbench_config::text::console::note;
 use quorumbench_config::text::files::{MAX_RECORD, decode};
 use quorumbench_config::text::shortened;
 use quorumbench_harness::results::{
-    Ending, POINT_SCHEMA, Percentiles, PointWarning, ReadError, StoreError, StoredRun, encode_histogram, write_manifest,
+    Ending, POINT_SCHEMA, Percentiles, ReadError, StoreError, StoredRun, encode_histogram, write_manifest,
 };
 use quorumbench_machines::host::fingerprint::{fingerprint_hash, fingerprint_of};
 use quorumbench_machines::host::instructions::{Callgrind, HardwareCounter, Instructions};
@@ -219,9 +219,6 @@ impl MeasuredProgram {
     fn point(&self, printed: &PrintedPoint, repetition: usize, around: &Surroundings) -> Json {
         let PrintedPoint { ref axes, window_ns, ref responses, errors, .. } = *printed;
         let commands = responses.len() + errors;
-        let failed = (errors > 0).then(|| {
-            PointWarning::new("unanswered", format!("{errors} of {commands} commands failed, and have no latency"))
-        });
         let none = Percentiles::default();
         let empty = encode_histogram(&histogram());
         let per_command = |ns: u64| (!responses.is_empty()).then(|| ns as f64 / responses.len() as f64);
@@ -254,7 +251,7 @@ impl MeasuredProgram {
             },
             "interference": around.interference,
             "floor": null,
-            "warnings": failed.as_slice(),
+            "warnings": [],
             "events": [],
             "core_round_trip_ns": around.round_trips,
             "histograms": {"response": encode_histogram(responses), "service": empty, "send_lag": empty},

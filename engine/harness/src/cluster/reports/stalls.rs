@@ -49,12 +49,15 @@ impl StallCause {
     pub const fn code(self) -> &'static str {
         match self {
             Self::Machine => "machine_stall",
-            Self::Snapshot => "snapshot_stall",
-            Self::SnapshotWrite => "snapshot_write_stall",
+            Self::Snapshot | Self::SnapshotWrite => "snapshot_stall",
             Self::Log => "log_stall",
-            Self::Protocol => "protocol_stall",
-            Self::Client => "client_stall",
+            Self::Protocol | Self::Client => "protocol_stall",
         }
+    }
+
+    /// Returns the longest of the stalls that have the same warning as this cause.
+    pub(crate) fn longest_of(self, stalls: impl IntoIterator<Item = Stall>) -> Option<Stall> {
+        stalls.into_iter().filter(|stall| stall.cause.code() == self.code()).max_by_key(|stall| stall.longest_ns)
     }
 }
 

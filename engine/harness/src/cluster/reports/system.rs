@@ -175,8 +175,6 @@ pub struct RequestCounts {
     pub max_open: usize,
     /// Commands that waited in the client because the guard allowed no further request.
     pub throttled: u64,
-    /// Requests that were refused because the login had expired.
-    pub expired: u64,
     /// Reads in the window that found nothing, although their key was preloaded.
     pub empty_reads: u64,
     /// Reads in the window that found a value of a length that no write had.
@@ -249,8 +247,8 @@ impl Default for MemberRequests {
 
 impl RequestCounts {
     pub fn add(&mut self, other: Self) {
-        (self.all, self.held, self.expired) =
-            (self.all + other.all, self.held + other.held, self.expired + other.expired);
+        self.all += other.all;
+        self.held += other.held;
         self.abandoned += other.abandoned;
         self.empty_reads += other.empty_reads;
         self.wrong_reads += other.wrong_reads;

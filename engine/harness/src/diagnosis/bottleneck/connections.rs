@@ -83,7 +83,7 @@ impl Evidence<'_> {
             return ("the congestion window", cause, self.remedy_for_loss().into());
         } else if retransmits == 0 {
             let cause = format!("data waited for its congestion window of {window}, although no packet was lost");
-            return ("the congestion window", cause, "Raise run.warmup, or use a faster NIC or link".into());
+            return ("the congestion window", cause, "Use a faster NIC or link".into());
         }
         (
             "the congestion window",

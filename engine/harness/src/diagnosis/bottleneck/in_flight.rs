@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use quorumbench_config::spec::Placement;
-use quorumbench_config::spec::keys::{BLOCKING, COMMAND, FORMED_BY, SEND};
+use quorumbench_config::spec::keys::{BLOCKING, CLIENTS, COMMAND, FORMED_BY, IN_FLIGHT_LIMIT, OUTSTANDING, SEND};
 use quorumbench_config::text::time_text;
 use quorumbench_node::settings::OnConflict;
 
@@ -14,7 +14,7 @@ use crate::cluster::{NodeRole, StageTimes};
 impl Evidence<'_> {
     /// Names the streams that a member of a system allows a connection, if most requests waited for one.
     pub(super) fn streams(&self) -> Option<Bottleneck> {
-        if self.connections_key().is_some() {
+        if self.point.pool_key().is_some() {
             return None;
         }
         let counts = self.measured.system.as_ref()?.counts;
@@ -24,7 +24,8 @@ impl Evidence<'_> {
             counts.max_open,
             percent(share)
         );
-        let remedy = "Raise load.clients, or the stream limit of the server or its proxy";
+        let or_clients = if self.point.is_auto(&CLIENTS) { "" } else { ", or load.clients" };
+        let remedy = &format!("Raise the stream limit of the server or its proxy{or_clients}");
         Some(Bottleneck::new(Resource::Outstanding, "the stream limit of a connection", evidence, remedy))
     }
 
@@ -41,14 +42,10 @@ impl Evidence<'_> {
     pub(super) fn pool(&self) -> Option<Bottleneck> {
         let counts = self.measured.system.as_ref()?.counts;
         let share = counts.held as f64 / counts.all as f64;
-        let key = format!("{}.{}", self.point.cluster.protocol, self.connections_key()?);
+        let key = self.point.pool_key()?;
         let evidence = format!("{} of the requests waited for a free connection", percent(share));
         (share >= MIN_WAITING_FOR_POOL)
-            .then(|| Bottleneck::new(Resource::Outstanding, &key, evidence, &format!("Raise {key}")))
-    }
-
-    fn connections_key(&self) -> Option<&'static str> {
-        self.point.cluster.protocol.info().system?.connections_key
+            .then(|| Bottleneck::new(Resource::Outstanding, &key.full(), evidence, &self.raise(key)))
     }
 
     /// Names the linger of a closed loop whose users spend much of their time in batches that wait for more commands.
@@ -118,15 +115,17 @@ impl Evidence<'_> {
         let Used { limit, share, .. } = all.into_iter().max_by(|a, b| gain(a).total_cmp(&gain(b)))?;
         let evidence = format!("{}, and the resources worked in turn instead of in parallel", limit.evidence);
         // More commands in flight can only fill the time in which that resource is idle.
-        let found = if point.load.arrival.is_open() || self.is_window_full() || *share >= super::MIN_SATURATED {
-            Bottleneck { evidence, ..limit.clone() }
-        } else if self.batch_key().is_none() {
-            let remedy = format!("{}, or raise load.outstanding until it fills several batches", limit.remedy);
-            Bottleneck { evidence, remedy, ..limit.clone() }
-        } else {
-            // The batches are full, so more commands in flight form more of them, and the resources overlap.
-            Bottleneck::new(Resource::Outstanding, "load.outstanding", evidence, "Raise load.outstanding")
-        };
+        let is_raised = point.is_auto(&OUTSTANDING) && self.batch_key().is_none();
+        let found =
+            if is_raised || point.load.arrival.is_open() || self.is_window_full() || *share >= super::MIN_SATURATED {
+                Bottleneck { evidence, ..limit.clone() }
+            } else if self.batch_key().is_none() {
+                let remedy = format!("{}, or raise load.outstanding until it fills several batches", limit.remedy);
+                Bottleneck { evidence, remedy, ..limit.clone() }
+            } else {
+                // The batches are full, so more commands in flight form more of them, and the resources overlap.
+                Bottleneck::new(Resource::Outstanding, "load.outstanding", evidence, &self.raise(&OUTSTANDING))
+            };
         (sum >= MIN_CONVOY && took_ns >= MIN_CONVOY_GROWTH * fixed_ns).then_some(found)
     }
 
@@ -200,7 +199,8 @@ impl Evidence<'_> {
     }
 
     fn outstanding(&self) -> Option<Bottleneck> {
-        let key = if self.point.load.arrival.is_open() { "load.in_flight_limit" } else { "load.outstanding" };
+        let key = if self.point.load.arrival.is_open() { &IN_FLIGHT_LIMIT } else { &OUTSTANDING };
+        let raise = self.raise(key);
         // Transactions may wait for each other's locks, and a system for resources that it does not tell of.
         let is_known = !self.point.has_transactions() && self.point.cluster.protocol.info().uses_transports;
         let service_ns = self.service_ns();
@@ -210,12 +210,12 @@ impl Evidence<'_> {
         let took = time_text(service_ns);
         let (evidence, remedy) = match self.slow_syncs(service_ns) {
             Some((in_syncs, or_faster_disk)) => {
-                (format!("a response took {took}{batches}{in_syncs}"), format!("Raise {key}{or_faster_disk}"))
+                (format!("a response took {took}{batches}{in_syncs}"), format!("{raise}{or_faster_disk}"))
             }
-            None => (format!("a response took {took}{batches}, and no resource was saturated"), format!("Raise {key}")),
+            None => (format!("a response took {took}{batches}, and no resource was saturated"), raise),
         };
         (self.has_all_in_flight() && is_known && self.limit_explains_errors())
-            .then(|| Bottleneck::new(Resource::Outstanding, key, evidence, &remedy))
+            .then(|| Bottleneck::new(Resource::Outstanding, &key.full(), evidence, &remedy))
     }
 
     /// Returns what the evidence and the remedy add if disks take much of a time. With group commit they are not saturated, since

@@ -51,6 +51,7 @@
 //! or another limit be named. `scripts/measurements/bottlenecks.py` relieves a window, a link, a disk and a leader in real time.
 
 use quorumbench_config::sorting::SharedSort;
+use quorumbench_config::spec::Key;
 use quorumbench_config::spec::keys::{CLIENTS, MAX_RATE, POLICY};
 use quorumbench_config::spec::settings::shedding::Policy;
 use quorumbench_config::spec::{Batch, OperationKind, Point, ProtocolName};
@@ -210,6 +211,15 @@ impl<'a> Evidence<'a> {
             time_text(self.result.send_lag_ns.p90 as f64)
         ));
         self.result.is_generator_behind().then(|| saturated.unwrap_or(late))
+    }
+
+    /// Returns the remedy for a limit of the load generator. Where the config leaves it open, the run has already raised it.
+    fn raise(&self, key: &Key) -> String {
+        match (self.point.is_auto(key), self.point.is_attached()) {
+            (false, _) => format!("Raise {key}"),
+            (true, true) => "Set a higher limit, if the running cluster can bear it".into(),
+            (true, false) => "Shorten the response time".into(),
+        }
     }
 
     fn generator(&self, evidence: String) -> Bottleneck {

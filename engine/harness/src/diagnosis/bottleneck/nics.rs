@@ -82,7 +82,9 @@ impl Evidence<'_> {
             NodeRole::Leader if direction == Direction::Sent => {
                 (format!("{} NIC", self.owner(id)), id, self.remedy_for_leader(id))
             }
-            NodeRole::Client => ("a client's NIC".into(), id - self.point.replica_nodes(), "Raise load.clients".into()),
+            NodeRole::Client => {
+                ("a client's NIC".into(), id - self.point.replica_nodes(), self.generator(String::new()).remedy)
+            }
             _ => (format!("{} NIC", self.owner(id)), id, FASTER_NIC.into()),
         };
         let node = if nodes[id].role == NodeRole::Client { node } else { self.point.replica_of(node) };

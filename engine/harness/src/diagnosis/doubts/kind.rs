@@ -263,5 +263,5 @@ impl Found {
 }
 
 pub fn stored_stall(line: &Json, cause: StallCause) -> Option<Stall> {
-    Vec::<Stall>::deserialize(&line["stalls"]).ok()?.into_iter().find(|stall| stall.cause == cause)
+    cause.longest_of(Vec::<Stall>::deserialize(&line["stalls"]).ok()?)
 }

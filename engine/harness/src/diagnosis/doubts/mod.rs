@@ -19,7 +19,6 @@ pub use kind::{found, loss_or_violation, stall, warning};
 pub use repetition::Repetition;
 pub use table::ERRORS;
 pub(crate) use table::FAMILY_WARNINGS;
-pub(crate) use table::HAD_ERRORS;
 pub use table::{ENDLESS, FLAGGED, LOWER_BOUNDS, POLLED, UNDECIDING, is_cut_short, named, warning_kinds};
 
 /// A warning that reaches a metric.

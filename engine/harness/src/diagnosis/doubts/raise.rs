@@ -35,10 +35,10 @@ mod tests {
 
     #[test]
     fn the_gravest_warning_comes_first() {
-        let config = "cluster.machine = 'kv'\nrun.until_answered = 5000
+        let config = "cluster.machine = 'kv'\ncost.command = '10ms'
             load = { rate = 200, reads = 1, payload = '960B', keys = 'uniform:100', preload_limit = '75KB' }";
         let record = simulate(config, &[]);
         let codes: Vec<_> = record.warnings.iter().map(PointWarning::code).collect();
-        assert_eq!(codes, ["partly_preloaded", "limit_reached", "too_few_samples"]);
+        assert_eq!(codes, ["overloaded", "partly_preloaded"]);
     }
 }

@@ -16,7 +16,7 @@ use crate::cluster::EventKind;
 use crate::diagnosis::rules;
 use crate::diagnosis::rules::generator::is_late;
 use crate::diagnosis::warnings::{GENERATOR_LIMITED, OVERLOADED, commands_beyond};
-use crate::results::{Bottleneck, PointRecord, PointWarning, Resource, bounds_in};
+use crate::results::{Bottleneck, PointRecord, PointWarning, Resource, bounds_in, current_code};
 
 /// The rows that families add.
 pub(crate) static FAMILY_WARNINGS: Installed<&WarningKind> = Installed::empty();
@@ -26,8 +26,9 @@ pub fn warning_kinds() -> impl Iterator<Item = &'static WarningKind> {
     SERVICE.iter().chain(FAMILY_WARNINGS.iter().copied()).chain(MEASUREMENT).chain(NOTES)
 }
 
+/// Returns the kind of a code, which may be that of a stored run.
 pub fn named(code: &str) -> Option<&'static WarningKind> {
-    warning_kinds().find(|kind| kind.code == code)
+    warning_kinds().find(|kind| kind.code == current_code(code))
 }
 
 /// The code of a metric that stands over a doubtful baseline, or leaves out the slowest cases.
@@ -47,7 +48,6 @@ const GIVEN_UP: &str = "given_up";
 
 /// The metrics that count commands without a result.
 pub const ERRORS: &[&str] = &["errors", "availability"];
-pub(crate) const HAD_ERRORS: &str = "had errors or timeouts";
 
 /// Warnings of the service, which come before those that families add.
 #[rustfmt::skip]
@@ -78,8 +78,7 @@ const SERVICE: &[WarningKind] = &[
     rules::overload::OVERLOADED,
     rules::overload::EARLY_OVERLOAD,
     found("dead_client", Commands(faults::dead_client)),
-    loss_or_violation(ERRORS, Some("/commands"), HAD_ERRORS).of_overload(),
-    rules::unanswered::UNANSWERED,
+    loss_or_violation(ERRORS, Some("/commands"), "had errors or timeouts").of_overload(),
     loss_or_violation(&["shed", "availability"], Some("/commands"), "rejected commands").of_overload(),
     found(GIVEN_UP, Source::Metric).marks(Failing, "includes commands that failed or timed out").reaches(is_given_up).untold(),
     loss_or_violation(&["unsettled"], None, "left transactions unsettled").of_overload(),
@@ -88,20 +87,17 @@ const SERVICE: &[WarningKind] = &[
     found("unfinished", Commands(faults::unfinished)),
     found("behind", Line(faults::not_caught_up)),
     found("deposed", Commands(deposed)).of_overload(),
-    rules::lag::LAG_GROWS,
+    rules::lag::REPLICA_LAGGED,
     rules::stalls::MACHINE,
     rules::stalls::SNAPSHOT,
-    rules::stalls::SNAPSHOT_WRITE,
     rules::stalls::LOG,
     rules::stalls::PROTOCOL,
-    rules::stalls::CLIENT,
     rules::lag::REPLICA_BEHIND,
     rules::not_settled::NOT_SETTLED,
     found(PENDING, Source::Metric).marks(Failing, "not settled, and may be higher").reaches(is_pending).untold(),
     rules::capped_setting::CAPPED_SETTING,
     rules::preload::PARTLY_PRELOADED,
     rules::hosts::SHARED_HOSTS,
-    rules::hosts::LOCAL_CLIENT,
 ];
 
 /// Warnings of the machine and of the measurement.
@@ -109,11 +105,9 @@ const SERVICE: &[WarningKind] = &[
 const MEASUREMENT: &[WarningKind] = &[
     rules::machine::BUSY_MACHINE,
     rules::trials::LATE_ROUNDS,
-    rules::trials::STALLED_HOSTS,
     rules::links::LINK_LIMITED,
     found("generator", Line(late_generator)).of_overload().noise(),
     rules::generator::GENERATOR_LIMITED,
-    rules::generator::LATE,
     found(FLAGGED, Source::Metric).marks(Failing, "unfinished trials, or a doubtful baseline").reaches(is_flagged).untold(),
     found(POLLED, Source::Metric).marks(Doubtful, "lowered by polling").unless_shared().reaches(is_polled).untold(),
     found("no_tail", Source::Metric).marks(Doubtful, "too few commands").reaches(lacks_tail).untold(),
@@ -123,23 +117,12 @@ const MEASUREMENT: &[WarningKind] = &[
 #[rustfmt::skip]
 const NOTES: &[WarningKind] = &[
     rules::elections::LEADER_CHANGED,
-    rules::elections::NO_LEADER,
-    rules::links::DROPPED_FRAMES,
     rules::links::DISTURBED,
-    rules::malformed_frames::MALFORMED_FRAMES,
     rules::window::WINDOW_LIMITED,
-    rules::lag::REPLICA_LAGGED,
-    rules::proposers::MORE_PROPOSERS,
-    rules::links::COARSE_LINK,
     rules::machine::SHARED_CORES,
     rules::machine::CPU_QUOTA,
-    rules::machine::CORES_MOVED,
-    rules::machine::IDLE_CPU,
-    rules::disk::MEMORY_DISK,
     rules::disk::FAST_SYNC,
     rules::baseline::SLOW_FLOOR,
-    rules::hosts::CLIENT_BESIDE_REPLICA,
-    rules::hosts::SMALL_DATAGRAMS,
     rules::hosts::LOOSE_CLOCKS,
     rules::machine::DEBUG_BUILD,
 ];
@@ -168,7 +151,7 @@ fn deposed(result: &PointRecord) -> Option<Found> {
     let is_reelected =
         elections().zip(elections().skip(1)).any(|(last, next)| next.at_ns >= 0 && next.node == last.node);
     let is_lost = if result.faults.is_empty() {
-        result.is_warned("leader_changed") || result.is_warned("no_leader") || is_reelected
+        result.is_warned("leader_changed") || is_reelected
     } else {
         let first_fault = result.faults.iter().filter_map(|fault| fault.at_ns).min().unwrap_or_default();
         // A crash or a pause explains an election when it begins, and another when it ends. Other faults may cause any number.

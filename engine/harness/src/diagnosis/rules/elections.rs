@@ -6,9 +6,14 @@ use quorumbench_protocols::NodeId;
 use crate::cluster::{Event, FaultReport, Measured};
 use crate::diagnosis::doubts::{Repetition, WarningKind, warning};
 
-pub(crate) const TIMEOUT_TOO_SHORT: WarningKind = warning("timeout_too_short",
-        "by the config, a sync, a turn or a library's slot takes so long that cluster.election_timeout can expire without a fault",
-        "raise cluster.election_timeout, or lower load.payload or batch.bytes").told("").raised_by(timeout_too_short);
+pub const TIMEOUT_TOO_SHORT: WarningKind = warning(
+    "timeout_too_short",
+    "a timeout can expire without a fault: a sync, a turn or a library's slot outlasts cluster.election_timeout, or votes outlast \
+     the timeout that the config sets for them",
+    "raise that timeout, or lower load.payload or batch.bytes",
+)
+.told("")
+.raised_by(timeout_too_short);
 
 /// Warns if one slot or one election takes longer than the election timeout.
 fn timeout_too_short(Repetition { point, measured, .. }: &Repetition<'_>) -> Option<String> {
@@ -28,22 +33,14 @@ pub(crate) fn has_lost_a_leader(point: &Point, measured: &Measured) -> bool {
 
 pub(crate) const LEADER_CHANGED: WarningKind = warning(
     "leader_changed",
-    "another replica became the leader in the measured window",
+    "the leader was lost in the measured window, or another replica took over",
     "without a fault, raise cluster.election_timeout",
 )
 .after(|fault| fault.leader_ns.is_some())
-.raised_by(leader_changed);
+.raised_by(|repetition| no_leader(repetition).or_else(|| leader_changed(repetition)));
 
-pub(crate) const NO_LEADER: WarningKind = warning(
-    "no_leader",
-    "the leader was lost, and there was no new one at the end",
-    "raise run.duration or cluster.election_timeout",
-)
-.raised_by(no_leader);
-
-fn leader_changed(repetition: &Repetition<'_>) -> Option<String> {
-    let Repetition { point, measured, .. } = repetition;
-    if point.cluster.protocol.is_leaderless() || no_leader(repetition).is_some() {
+fn leader_changed(Repetition { point, measured, .. }: &Repetition<'_>) -> Option<String> {
+    if point.cluster.protocol.is_leaderless() {
         return None;
     }
     let is_new_leader = |event: &Event| event.at_ns >= 0 && event.is_new_leader(&measured.events);

@@ -14,7 +14,7 @@ pub(crate) const GENERATOR_LIMITED: WarningKind = warning(
     warnings::GENERATOR_LIMITED,
     "in an open loop, most of a percentile is send lag, and only such percentiles are marked; in a closed loop, a \
      client thread was over 90 % busy, or waited for a core over 10 % of the time although each node had one",
-    "raise load.clients, or add hosts",
+    "add cores or hosts for the clients, and leave out any limit that the config sets on them",
 )
 .marks(WarningSeverity::Disturbing, "limited by the generator")
 .unless_shared()
@@ -23,17 +23,6 @@ pub(crate) const GENERATOR_LIMITED: WarningKind = warning(
 .noise()
 .of_generator()
 .raised_by(generator_limited);
-
-pub(crate) const LATE: WarningKind = warning(
-    "late",
-    "commands waited because load.in_flight_limit was reached; their wait is counted",
-    "raise load.in_flight_limit",
-)
-.marks(WarningSeverity::Disturbing, "throttled by load.in_flight_limit")
-.unless_shared()
-.of_overload()
-.noise()
-.raised_by(late);
 
 /// Warns if metrics show the load generator rather than the cluster: in an open loop when most of a response time is
 /// the generator's own delay, in a closed loop when a client thread has no time to spare. One thread both sends and
@@ -93,10 +82,4 @@ pub(crate) fn is_late(line: &Json, metric: Metric) -> bool {
     };
     let overall = metric.operation().map_or(metric, |(_, overall)| Metric::known(overall));
     line["axes"]["arrival"] == "closed" || overall.percentile().is_some_and(is_lag)
-}
-
-fn late(Repetition { measured, .. }: &Repetition<'_>) -> Option<String> {
-    let commands = measured.recording.tally.late;
-    (commands > 0)
-        .then(|| format!("{commands} commands waited because load.in_flight_limit was reached; their wait is counted"))
 }

@@ -5,43 +5,27 @@ use std::time::Duration;
 use quorumbench_config::spec::{Key, Point, ProtocolName};
 use quorumbench_config::text::time_text;
 use quorumbench_machines::remote::{HostsReport, LOOSE_NS};
-use quorumbench_transports::quic::QuicOptions;
 
 use crate::cluster::{EventKind, Measured};
 use crate::diagnosis::doubts::{Repetition, WarningKind, WarningSeverity, warning};
 use crate::results::{NodeHosts, PointWarning};
 
-pub(crate) const SHARED_HOSTS: WarningKind =
-    warning("shared_hosts", "replicas shared a host, without a network between them", "give each replica a host")
-        .marks(WarningSeverity::Doubtful, "with replicas that share a host")
-        .unless_shared()
-        .told("")
-        .raised_by(shared_hosts);
-
-pub(crate) const LOCAL_CLIENT: WarningKind =
-    warning("local_client", "a replica served a client on its own host", "add a host for the clients")
-        .marks(WarningSeverity::Doubtful, "with a client beside its replica")
-        .unless_shared()
-        .told("")
-        .raised_by(local_client);
-
-pub(crate) const CLIENT_BESIDE_REPLICA: WarningKind =
-    warning("client_beside_replica", "clients shared the cores of a host with a replica", "add a host for the clients")
-        .raised_by(client_beside_replica);
-
-pub(crate) const SMALL_DATAGRAMS: WarningKind = warning(
-    "small_datagrams",
-    "QUIC's datagrams stayed far below transport.mtu",
-    "lower it, or raise the network's MTU",
+pub(crate) const SHARED_HOSTS: WarningKind = warning(
+    "shared_hosts",
+    "replicas shared a host, or one served a client on its own host, without a network between them",
+    "give each replica a host, and the clients one more",
 )
-.raised_by(small_datagrams);
+.marks(WarningSeverity::Doubtful, "with nodes that share a host")
+.unless_shared()
+.told("")
+.raised_for_each(|repetition| shared_hosts(repetition).into_iter().chain(local_client(repetition)).collect());
 
 pub(crate) const LOOSE_CLOCKS: WarningKind = warning(
     "loose_clocks",
-    "times measured across hosts are only as exact as the hosts' clocks",
-    "run quorumbench on one of the hosts, or on a machine close to them",
+    "times are less exact than the point needs: the hosts' clocks differ, or frames were late by over a tenth of an emulated delay",
+    "run quorumbench close to the hosts; for emulated links, set cluster.wait to \"spin\", or use longer delays",
 )
-.raised_by(loose_clocks);
+.raised_for_each(|it| loose_clocks(it).into_iter().chain(super::links::coarse_link(it)).collect());
 
 fn shared_hosts(Repetition { point, measured, .. }: &Repetition<'_>) -> Option<String> {
     let hosts = measured.hosts.as_ref()?;
@@ -66,7 +50,7 @@ fn local_client(Repetition { point, measured, .. }: &Repetition<'_>) -> Option<S
 }
 
 /// Notes a client on the host of a replica that did not serve it.
-fn client_beside_replica(repetition: &Repetition<'_>) -> Option<String> {
+pub(super) fn client_beside_replica(repetition: &Repetition<'_>) -> Option<String> {
     if local_client(repetition).is_some() {
         return None;
     }
@@ -105,15 +89,6 @@ fn has_served(point: &Point, measured: &Measured, id: usize) -> bool {
     let may_have_read =
         point.cluster.protocol.info().has_clients_here && point.reads.followers && point.read_share() > 0.0;
     has_taken_commands || may_have_read || measured.totals[id].reads > 0 || point.is_entry(id)
-}
-
-/// Warns if datagrams stayed far below an `mtu` that the config has set.
-fn small_datagrams(Repetition { point, measured, .. }: &Repetition<'_>) -> Option<String> {
-    let hosts = measured.hosts.as_ref()?;
-    let (reached, mtu) = (usize::from(hosts.datagram_bytes?), point.transport_options.mtu);
-    (mtu != usize::from(QuicOptions::default().mtu) && reached < mtu * 9 / 10).then(|| {
-        format!("datagrams reached {reached} bytes, and transport.mtu is {mtu}; lower it, or raise the network's MTU")
-    })
 }
 
 fn loose_clocks(Repetition { point, measured, is_checked, .. }: &Repetition<'_>) -> Option<String> {

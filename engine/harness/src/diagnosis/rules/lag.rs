@@ -19,17 +19,15 @@ pub(crate) const REPLICA_BEHIND: WarningKind = warning(
 .of_overload()
 .raised_by(replica_behind);
 
-pub(crate) const REPLICA_LAGGED: WarningKind = warning("replica_lagged",
-        "a replica with the same disk and bandwidth as the others was far behind at the end, as random losses or a long distance can cause",
-        "lower the load, if every replica must keep up").told("").of_overload().raised_by(replica_lagged);
-
-pub(crate) const LAG_GROWS: WarningKind = warning(
-    "lag_grows",
-    "a replica's lag was still growing when its slowdown ended, or at the end of the run",
+pub(crate) const REPLICA_LAGGED: WarningKind = warning(
+    "replica_lagged",
+    "a replica's lag was still growing when its slowdown ended; or a replica like the others was far behind at the end, as random \
+     losses or a long distance can cause",
     "lower the load, or raise batch.window",
 )
 .told("")
-.raised_for_each(|repetition| repetition.measured.faults.iter().filter_map(lag_grows).collect());
+.of_overload()
+.raised_for_each(|it| it.measured.faults.iter().filter_map(lag_grows).chain(replica_lagged(it)).collect());
 
 fn lag_grows(fault: &FaultReport) -> Option<String> {
     if !fault.lag_grows? {

@@ -1,22 +1,15 @@
-//! Links that lost frames or connections, and emulated links that differed from their config.
+//! Links that lost connections, and emulated links that differed from their config.
 
 use quorumbench_config::fault_kinds::FaultInfo;
 
-use super::malformed_frames::malformed;
 use crate::diagnosis::doubts::{Repetition, WarningKind, WarningSeverity, warning};
 use crate::results::FaultLine;
 
-pub const DROPPED_FRAMES: WarningKind =
-    warning("dropped_frames", "frames were dropped because a link was full or down", "without a fault, lower the load")
-        .after(cuts_off)
-        .raised_by(dropped_frames);
-
 pub(crate) const DISTURBED: WarningKind = warning(
     "disturbed",
-    "connections were lost, or came from outside the cluster",
-    "use ports that no other program uses",
+    "connections were lost or came from outside the cluster, or a node received frames that it could not read",
+    "use ports that no other program uses, and one build on all hosts",
 )
-.after(cuts_off)
 .raised_by(disturbed);
 
 pub(crate) const LINK_LIMITED: WarningKind = warning(
@@ -30,28 +23,16 @@ pub(crate) const LINK_LIMITED: WarningKind = warning(
 .of_generator()
 .raised_by(link_limited);
 
-pub(crate) const COARSE_LINK: WarningKind = warning(
-    "coarse_link",
-    "frames were sent late by over a tenth of an emulated delay",
-    "set cluster.wait to \"spin\", or use longer delays",
-)
-.raised_by(coarse_link);
-
 fn cuts_off(fault: &FaultLine) -> bool {
     FaultInfo::named(&fault.kind).is_some_and(FaultInfo::cuts_off)
 }
 
-fn dropped_frames(Repetition { measured, .. }: &Repetition<'_>) -> Option<String> {
-    dropped_text(measured.replicas.counters.dropped_frames + measured.clients.counters.dropped_frames)
-}
-
-pub fn dropped_text(frames: u64) -> Option<String> {
-    (frames > 0).then(|| format!("{frames} frames were dropped because a link was full or down"))
-}
-
-fn disturbed(Repetition { measured, .. }: &Repetition<'_>) -> Option<String> {
+fn disturbed(Repetition { measured, record, .. }: &Repetition<'_>) -> Option<String> {
     let counters = measured.replicas.counters.plus(measured.clients.counters);
-    disturbed_text(counters.lost_connections, counters.strangers, malformed(measured))
+    let malformed = counters.malformed + measured.totals.iter().map(|stats| stats.malformed).sum::<u64>();
+    // Faults explain lost connections, but never frames that cannot be read.
+    let lost = if record.faults.iter().any(cuts_off) { 0 } else { counters.lost_connections + counters.strangers };
+    disturbed_text(counters.lost_connections, counters.strangers, malformed).filter(|_| lost + malformed > 0)
 }
 
 pub(super) fn disturbed_text(lost: u64, strangers: u64, malformed: u64) -> Option<String> {
@@ -73,7 +54,7 @@ fn link_limited(Repetition { point, measured, .. }: &Repetition<'_>) -> Option<S
     })
 }
 
-fn coarse_link(Repetition { point, measured, .. }: &Repetition<'_>) -> Option<String> {
+pub(super) fn coarse_link(Repetition { point, measured, .. }: &Repetition<'_>) -> Option<String> {
     coarse_text(point.shortest_way().as_nanos() as u64, measured.lateness.value_at_quantile(0.99))
 }
 

@@ -18,19 +18,6 @@ fn cpu_quota(Repetition { measured, .. }: &Repetition<'_>) -> Option<String> {
     Some(format!("the nodes used up their quota of {} cores", three_digits(measured.quota?.cores)))
 }
 
-pub(crate) const IDLE_CPU: WarningKind = warning(
-    "idle_cpu",
-    "nodes polled in an open loop, so CPU time includes their idle time",
-    "set cluster.wait to \"block\"",
-)
-.raised_by(idle_cpu);
-
-/// Warns if CPU time tells only how many threads there are.
-fn idle_cpu(Repetition { point, .. }: &Repetition<'_>) -> Option<String> {
-    let is_idle = point.cluster.wait.polls() && point.load.arrival.is_open() && !point.is_virtual();
-    is_idle.then(|| "cpu includes the polling of idle nodes, unless cluster.wait is \"block\"".into())
-}
-
 pub(crate) const BUSY_MACHINE: WarningKind = warning(
     warnings::BUSY_MACHINE,
     "other programs, or the hypervisor, took at least 10 % of the CPU time of the cores in use",
@@ -50,11 +37,18 @@ pub(super) fn busy_text(interference: Interference) -> Option<String> {
     interference.is_much().then(|| interference.to_string())
 }
 
-pub(crate) const SHARED_CORES: WarningKind =
-    warning("shared_cores", "nodes shared cores, so latencies include waiting for one", "use more cores, or --hosts")
-        .raised_by(shared_cores);
+pub(crate) const SHARED_CORES: WarningKind = warning(
+    "shared_cores",
+    "nodes shared cores, so latencies include waiting for one",
+    "use more cores, or more hosts",
+)
+.raised_by(shared_cores);
 
-fn shared_cores(Repetition { point, measured, .. }: &Repetition<'_>) -> Option<String> {
+fn shared_cores(repetition: &Repetition<'_>) -> Option<String> {
+    too_many_tasks(repetition).or_else(|| super::hosts::client_beside_replica(repetition))
+}
+
+fn too_many_tasks(Repetition { point, measured, .. }: &Repetition<'_>) -> Option<String> {
     let has_forwarder = measured.packets.as_ref().is_some_and(|packets| packets.effort.is_some());
     let threads = point.started_replicas() + point.load.clients + usize::from(has_forwarder);
     let cores = measured.cores;
@@ -62,21 +56,6 @@ fn shared_cores(Repetition { point, measured, .. }: &Repetition<'_>) -> Option<S
     let spins = point.cluster.wait == Wait::Spin && measured.shared_threads(point).is_none();
     let advice = if spins { ", a whole time slice each time: try `cluster.wait` \"yield\"" } else { "" };
     (threads > cores).then(|| format!("{threads} tasks on {cores} cores; latencies include waiting for a core{advice}"))
-}
-
-pub(crate) const CORES_MOVED: WarningKind = warning(
-    "cores_moved",
-    "the hypervisor moved the virtual cores during the point",
-    "repeat the run, or use dedicated cores",
-)
-.raised_by(|repetition| cores_moved(repetition.record.core_round_trip_ns));
-
-fn cores_moved([before, after]: [f64; 2]) -> Option<String> {
-    (before.min(after) > 0.0 && before.max(after) > 1.8 * before.min(after)).then(|| {
-        format!(
-            "a cache line's round trip between cores went from {before:.0} to {after:.0} ns; the hypervisor moved them"
-        )
-    })
 }
 
 pub(crate) const DEBUG_BUILD: WarningKind =
@@ -90,15 +69,4 @@ fn debug_build(Repetition { point, .. }: &Repetition<'_>) -> Option<String> {
 
 pub(super) fn debug_text() -> Option<String> {
     cfg!(debug_assertions).then(|| "built without optimisation; use cargo run --release".into())
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn cores_that_moved_are_noticed() {
-        assert_eq!(cores_moved([64.0, 70.0]), None);
-        assert!(cores_moved([64.0, 300.0]).is_some());
-    }
 }

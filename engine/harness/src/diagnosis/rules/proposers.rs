@@ -14,13 +14,6 @@ pub(crate) const LIVELOCK: WarningKind = warning(
 .told("Livelock: ")
 .raised_by(livelock);
 
-pub(crate) const MORE_PROPOSERS: WarningKind = warning(
-    "more_proposers",
-    "clients of basic Paxos switched to other proposers, which then competed",
-    "raise load.resend",
-)
-.raised_by(more_proposers);
-
 /// Warns if proposers overtook each other without end (*Paxos Made Simple*, section 2.4). Without a majority, each begins a round
 /// only once an election timeout.
 fn livelock(Repetition { point, measured, .. }: &Repetition<'_>) -> Option<String> {
@@ -34,22 +27,6 @@ fn livelock(Repetition { point, measured, .. }: &Repetition<'_>) -> Option<Strin
             time_text(measured.window_ns as f64 / rounds as f64),
             thousands(slots as f64),
             duration_text(point.cluster.backoff)
-        )
-    })
-}
-
-/// Warns if resent batches made replicas compete that were not meant to propose.
-fn more_proposers(repetition: &Repetition<'_>) -> Option<String> {
-    if livelock(repetition).is_some() {
-        return None;
-    }
-    let Repetition { point, measured, record, .. } = repetition;
-    let proposers = measured.totals.iter().filter(|stats| stats.rounds > 0).count();
-    let meant = point.homes() * usize::from(point.cluster.groups);
-    (proposers > meant && record.resent > 0 && record.cost.rounds_per_slot? > 1.2).then(|| {
-        format!(
-            "{proposers} replicas proposed, because clients switched replicas after load.resend; \
-             raise it unless a fault caused that"
         )
     })
 }

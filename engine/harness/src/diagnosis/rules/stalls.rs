@@ -13,16 +13,12 @@ pub(crate) const MACHINE: WarningKind = stall(
 )
 .raised_by(|repetition| stalled(repetition, StallCause::Machine));
 
-pub(crate) const SNAPSHOT: WarningKind =
-    stall(StallCause::Snapshot, "taking or restoring a snapshot stalled a replica", "raise cluster.snapshot_slots")
-        .raised_by(|repetition| stalled(repetition, StallCause::Snapshot));
-
-pub(crate) const SNAPSHOT_WRITE: WarningKind = stall(
-    StallCause::SnapshotWrite,
-    "writing a snapshot stalled the log",
+pub(crate) const SNAPSHOT: WarningKind = stall(
+    StallCause::Snapshot,
+    "taking, writing or restoring a snapshot stalled a replica",
     "raise cluster.snapshot_slots, or use a faster disk",
 )
-.raised_by(|repetition| stalled(repetition, StallCause::SnapshotWrite));
+.raised_by(|repetition| stalled(repetition, StallCause::Snapshot));
 
 pub(crate) const LOG: WarningKind =
     stall(StallCause::Log, "writing the log stalled a replica", "see what else uses the disk")
@@ -30,22 +26,14 @@ pub(crate) const LOG: WarningKind =
 
 pub(crate) const PROTOCOL: WarningKind = stall(
     StallCause::Protocol,
-    "one turn of the protocol, or the hypervisor during it, stalled a replica",
-    "lower batch.window or cluster.snapshot_slots",
+    "one turn of the protocol, or the hypervisor during it, stalled a replica or a client",
+    "lower batch.window, batch.commands or cluster.snapshot_slots",
 )
 .noise()
 .raised_by(|repetition| stalled(repetition, StallCause::Protocol));
 
-pub(crate) const CLIENT: WarningKind = stall(
-    StallCause::Client,
-    "one turn of a client, or the hypervisor during it, stalled that client",
-    "raise load.clients, or lower batch.commands",
-)
-.noise()
-.raised_by(|repetition| stalled(repetition, StallCause::Client));
-
 fn stalled(Repetition { point, measured, record, .. }: &Repetition<'_>, cause: StallCause) -> Option<String> {
-    describe(point, measured.stalls.iter().find(|stall| stall.cause == cause)?, record.response_ns.p50)
+    describe(point, &cause.longest_of(measured.stalls.iter().copied())?, record.response_ns.p50)
 }
 
 /// Describes a stall that is long, or stands out from the median response time.

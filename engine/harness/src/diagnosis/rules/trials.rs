@@ -2,32 +2,26 @@
 
 use quorumbench_config::spec::Key;
 
-use super::{links, machine};
+use super::{hosts, links, machine};
 use crate::diagnosis::doubts::{WarningKind, WarningSeverity, warning};
 use crate::results::{PointWarning, Real};
 
-pub(crate) const LATE_ROUNDS: WarningKind =
-    warning("late_rounds", "gossip nodes began their rounds more than half a cycle late", "raise gossip.interval")
-        .marks(WarningSeverity::Disturbing, "disturbed")
-        .told("The machine was too slow: ")
-        .of_generator();
-
-pub(crate) const STALLED_HOSTS: WarningKind = warning(
-    "stalled_hosts",
-    "a worker thread of gossip nodes stalled for more than half a cycle",
+pub(crate) const LATE_ROUNDS: WarningKind = warning(
+    "late_rounds",
+    "gossip nodes began their rounds more than half a cycle late, or their worker stalled for that long",
     "raise gossip.interval",
 )
 .marks(WarningSeverity::Disturbing, "disturbed")
-.told("The machine was disturbed: ");
+.told("The machine was too slow: ")
+.of_generator();
 
 /// Returns the warnings about the machine and the links.
 pub fn of_trials(real: &Real) -> Vec<PointWarning> {
     let coarse = real.link.as_ref().and_then(|link| links::coarse_text(link.shortest_ns, link.late_ns.p99));
     let texts = [
         (&machine::BUSY_MACHINE, real.interference.and_then(machine::busy_text)),
-        (&links::DROPPED_FRAMES, links::dropped_text(real.dropped_frames)),
         (&links::DISTURBED, links::disturbed_text(real.lost_connections, 0, real.malformed)),
-        (&links::COARSE_LINK, coarse),
+        (&hosts::LOOSE_CLOCKS, coarse),
         (&machine::DEBUG_BUILD, machine::debug_text()),
     ];
     texts.into_iter().filter_map(|(kind, text)| Some(kind.warn(text?))).collect()
@@ -43,7 +37,7 @@ pub fn missed_cycles(real: &Real, interval: &Key) -> Option<PointWarning> {
         )));
     }
     (real.stalls > 0).then(|| {
-        STALLED_HOSTS.warn(format!(
+        LATE_ROUNDS.warn(format!(
             "a worker thread stalled {} times for more than half a cycle, which delayed messages; use a longer \
          {interval}, or an idle machine",
             real.stalls

@@ -25,12 +25,7 @@ pub static FAMILY: Family = Family {
         (ProtocolName::STAR.name(), Builder::of::<Star>()),
     ],
     parts: &[routing::PART, elections::PART],
-    warning_kinds: &[
-        routing::REROUTED,
-        routing::NOTHING_RELAYED,
-        routing::PARTLY_RELAYED,
-        elections::LEADERS_CONCENTRATED,
-    ],
+    warning_kinds: &[routing::PARTLY_RELAYED, elections::LEADERS_CONCENTRATED],
     configs: &[
         (
             "latency, throughput",

@@ -16,32 +16,15 @@ pub(super) const PART: LinePart = LinePart {
     schema: SchemaGenerator::subschema_for::<Routing>,
 };
 
-pub(super) const REROUTED: WarningKind = warning(
-    "rerouted",
-    "a leader bypassed a follower without a fault, so some frames did not take the routes of cluster.relays",
-    "raise cluster.election_timeout",
-)
-.marks(WarningSeverity::Doubtful, "with bypassed relays")
-.told("")
-.raised_by(rerouted);
-
-pub(super) const NOTHING_RELAYED: WarningKind = warning(
-    "nothing_relayed",
-    "cluster.relays had no effect, because the leader sent each follower frames of its own",
-    "send one frame to `Recipients::Peers`",
-)
-.marks(WarningSeverity::Doubtful, "with unused relays")
-.told("")
-.raised_by(nothing_relayed);
-
 pub(super) const PARTLY_RELAYED: WarningKind = warning(
     "partly_relayed",
-    "followers that were far behind got their entries directly, so the results are not those of cluster.relays",
-    "lower the load, or raise batch.window",
+    "frames did not take the routes of cluster.relays: the leader bypassed a follower without a fault, or one that was far behind, \
+     or it sent each follower frames of its own",
+    "follow the advice in the warning",
 )
 .marks(WarningSeverity::Doubtful, "with bypassed relays")
 .told("")
-.raised_by(partly_relayed);
+.raised_by(|it| rerouted(it).or_else(|| nothing_relayed(it)).or_else(|| partly_relayed(it)));
 
 /// The traffic between replicas in the window.
 #[derive(Serialize, JsonSchema)]
@@ -166,8 +149,8 @@ mod tests {
     #[test]
     fn relays_that_pass_on_no_frame_are_named() {
         let config = "cluster = { replicas = 5, relays = 'chain' }\nload.rate = 500";
-        assert!(!simulate(config, &[]).is_warned("nothing_relayed"));
+        assert!(!simulate(config, &[]).is_warned("partly_relayed"));
         let direct = simulate_edited(config, &[], |measured| measured.peer_traffic.relayed_frames = 0);
-        assert!(direct.is_warned("nothing_relayed"));
+        assert!(direct.is_warned("partly_relayed"));
     }
 }

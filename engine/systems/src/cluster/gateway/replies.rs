@@ -18,7 +18,6 @@ impl Gateway {
         let Some(request) = self.links[index].open.remove(&id) else { return Ok(()) };
         // Only an earlier copy of an insert can have created its key.
         let (reply, version) = if reply == SystemReply::Exists { (SystemReply::Done, None) } else { reply.split() };
-        self.counts.expired += u64::from(reply == SystemReply::LoginExpired);
         let has_failed = reply.error().is_some() || matches!(reply, SystemReply::Failed(_));
         let elections = self.end_request(index, &request, !has_failed);
         match (request.purpose, &reply) {
