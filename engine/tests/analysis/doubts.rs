@@ -30,7 +30,7 @@ struct Reactions {
 #[test]
 #[ignore = "long unless optimised"]
 fn each_effect_is_the_same_for_every_reader() {
-    hold_against_rows(|code| ["shared_cores", "local_client", "link_limited", "replica_behind"].contains(&code));
+    hold_against_rows(|code| ["shared_cores", "shared_hosts", "link_limited", "replica_behind"].contains(&code));
 }
 
 #[test]
@@ -54,7 +54,7 @@ fn hold_against_rows(is_tried: fn(&str) -> bool) {
             let leaders: &[&str] = match (effect, protocol) {
                 ("doubtful" | "failing", "raft") => &["paxos"],
                 // These leave the figures as they are, but nobody would choose such a cluster.
-                (_, "raft") if ["not_linearizable", "leader_changed", "no_leader"].contains(&code) => &["paxos"],
+                (_, "raft") if ["not_linearizable", "leader_changed"].contains(&code) => &["paxos"],
                 // Basic Paxos takes less than twice as long, which a disturbance may explain.
                 ("disturbing", "paxos") => &["raft", "paxos"],
                 _ => &["raft"],

@@ -51,7 +51,7 @@ fn at_the_limit_waiting_faults_never_begin_and_the_result_says_so() {
         let story = Story::of_text(&config, &[]);
         let point = &story.points[0];
         assert_eq!([point.window_ns == 40 * MS, point.faults[0].at_ns.is_none()], [is_cut_short; 2], "{duration}");
-        assert_eq!(story.said.contains("limit_reached"), is_cut_short, "{}", story.said);
+        assert_eq!(story.said.contains("not_settled"), is_cut_short, "{}", story.said);
     }
 }
 

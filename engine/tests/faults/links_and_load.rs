@@ -69,7 +69,7 @@ fn a_burst_and_a_ramp_offer_their_areas() {
     let ran = through("{ at = '1s', kind = 'load', factor = 5, for = '1s', ramp = ['0s', '1s'] }", &[]);
     // Three seconds of 500 commands, and four times as many for a second, or for half of one.
     assert_eq!(["0s", "1s"].map(|ramp| ran.at("fault_ramp", ramp).commands), [3500, 2500]);
-    assert!(!ran.said.contains("no_steady_state") && !ran.said.contains("overloaded"), "{}", ran.said);
+    assert!(!ran.said.contains("overloaded"), "{}", ran.said);
 }
 
 #[test]

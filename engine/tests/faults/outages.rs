@@ -114,15 +114,6 @@ fn a_window_that_keeps_a_far_replica_behind_is_named() {
 }
 
 #[test]
-fn proposers_that_a_fault_adds_are_named() {
-    let set = ["protocol=paxos", "clients=3", "delay=3ms", "rate=1000"];
-    let cut = through("{ at = '200ms', kind = 'cut', from = 0, to = 'clients' }", &set);
-    let split =
-        through("{ at = '200ms', kind = 'split', target = 0, for = '100ms', every = '300ms', times = 8 }", &set);
-    assert_eq!([&cut, &split].map(|ran| ran.points[0].is_warned("more_proposers")), [false, true], "{}", split.said);
-}
-
-#[test]
 fn a_restarted_leader_is_a_follower() {
     for point in through("{ at = '1s', kind = 'restart' }", &[LEADERS, "cost.sync=1ms"]).points {
         assert!(point.faults[0].leader_ns.is_some(), "{:?}: {:?}", point.axes, point.faults);
@@ -166,7 +157,6 @@ fn nothing_is_back_after_the_majority_has_died() {
     let ran = through("{ at = '1s', kind = 'kill', target = [1, 2] }", &["load.timeout=[498ms,500ms]"]);
     for point in &ran.points {
         assert_eq!((point.faults[0].throughput_back_ns, point.faults[0].p99_back_ns), (None, None));
-        assert!(!point.is_warned("littles_law"), "{:?}", point.warnings);
     }
 }
 

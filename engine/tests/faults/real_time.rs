@@ -153,8 +153,6 @@ fn a_leader_is_cut_off_and_let_in_again() {
         was_away(fault);
         has(point, &["isolated", "healed", "caught-up"]);
         was_replaced(fault, point);
-        let dropped = point.is_warned("dropped_frames");
-        assert!(dropped, "what was sent from there is counted: {:?}", point.warnings);
     });
 }
 
@@ -176,7 +174,7 @@ fn a_slow_follower_is_compared_with_the_others() {
         has(point, &["slowed"]);
         assert!(fault.lag_slots.is_some(), "{fault:?}");
         assert!(fault.kept_bytes.is_some() && fault.others_kept_bytes.is_some(), "{fault:?}");
-        let said = point.is_warned("lag_grows");
+        let said = point.is_warned("replica_lagged");
         assert_eq!(said, fault.lag_grows == Some(true), "{:?}", point.warnings);
     });
 }

@@ -193,7 +193,7 @@ fn of_a_slow_follower(cost: &str) -> (FaultReport, Vec<String>) {
     let point = &spec.points()[0];
     let record = Repetition::of_probe(&spec, point, spec.run(), &outcome).with_warnings(Vec::new());
     let said = record.warnings.iter().map(ToString::to_string);
-    (outcome.faults[0], said.filter(|warning| warning.starts_with("lag_grows: ")).collect())
+    (outcome.faults[0], said.filter(|warning| warning.starts_with("replica_lagged: ")).collect())
 }
 
 #[test]

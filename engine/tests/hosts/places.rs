@@ -45,7 +45,7 @@ fn each_point_stores_its_hosts_and_warns_of_shared_ones() {
         assert_eq!((&point["hosts"]["replicas"], &point["hosts"]["clients"]), (&replicas, &json!(["d", "d"])));
         assert_eq!([&point["chosen"]["leader_host"], &point["chosen"]["client_host"]], ["a", "own"]);
         assert!(point["hosts"]["clock_error_ns"].as_u64() > Some(0), "{point}");
-        assert_eq!((is_warned(&point, "shared_hosts"), is_warned(&point, "local_client")), (is_large, false));
+        assert_eq!(is_warned(&point, "shared_hosts"), is_large);
     }
 }
 
@@ -57,7 +57,10 @@ fn a_client_that_is_served_on_its_own_host_is_warned_of() {
     for point in points(&desk, &["--set", "groups=[1,3]", "--set", "protocol=[raft,star]"]) {
         let all_lead = point["axes"]["groups"] == 3;
         assert_eq!(point["hosts"]["clients"], json!(["c", "c"]));
-        assert_eq!((is_warned(&point, "local_client"), is_warned(&point, "client_beside")), (all_lead, !all_lead));
+        assert!(
+            is_warned(&point, "shared_hosts") == all_lead && (all_lead || is_warned(&point, "shared_cores")),
+            "{point}"
+        );
     }
 }
 

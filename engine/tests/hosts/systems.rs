@@ -175,7 +175,7 @@ fn etcd_on_hosts_elects_catches_up_and_stays_linearizable_under_signals() {
     assert!(line["system"]["command"].to_string().contains("--listen-client-urls=https://127.41.0.1:"), "{line}");
     // All hosts are this machine, and the last one stands for it.
     assert_eq!((&line["hosts"]["replicas"], &line["hosts"]["clients"]), (&json!(HOSTS), &json!(["c"])));
-    assert!(is_warned(line, "client_beside_replica") || is_warned(line, "local_client"), "{line}");
+    assert!(is_warned(line, "shared_cores") || is_warned(line, "shared_hosts"), "{line}");
 }
 
 #[test]

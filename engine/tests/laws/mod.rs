@@ -7,6 +7,7 @@ mod broken;
 mod bundled;
 mod case;
 mod gossip;
+mod instrument;
 mod known;
 mod overload;
 mod recovery;

@@ -218,6 +218,6 @@ pub(super) fn has_lost_majority(line: &Json) -> bool {
 fn commands_behind_snapshot(line: &Json) -> f64 {
     let stalls = line["stalls"].as_array().into_iter().flatten().filter(|stall| stall["cause"] == "snapshot_write");
     let longest_s = stalls.map(|stall| number(stall, "/longest_ns") / 1e9).fold(0.0, f64::max);
-    let is_named = warning(line, "snapshot_write_stall").is_some();
+    let is_named = warning(line, "snapshot_stall").is_some();
     if is_named && longest_s > DRAIN_S { longest_s * number(line, "/offered_per_s") } else { 0.0 }
 }

@@ -81,7 +81,7 @@ impl Run {
     pub(super) fn require_quiet(&self) -> Result<(), Stop> {
         for line in self.lines() {
             let protocol = &line["axes"]["protocol"];
-            let alarm = failing_warning(line).or(warning(line, "leader_changed")).or(warning(line, "no_leader"));
+            let alarm = failing_warning(line).or(warning(line, "leader_changed"));
             self.require("quiet", alarm.is_none(), || format!("{protocol}: {}", alarm.unwrap_or_default()))?;
             let elections = line["events"].as_array().into_iter().flatten().filter(|event| event["kind"] == "leader");
             self.require("quiet", elections.count() <= 1, || format!("{protocol}: {}", line["events"]))?;

@@ -9,7 +9,7 @@ fn a_snapshot_that_stalls_a_slow_disk_is_named_with_the_time_of_its_bytes() {
         cost.disk_bandwidth = '4MB'\nload = { rate = 100, payload = '8KiB', keys = 'uniform:50' }";
     let ran = SimulatedRun::of_protocols(lines, &["protocol=raft", "warmup=2s", "duration=2s"]);
     ran.has("/stalls/0/longest_ns", 95e6..110e6);
-    assert!(warning(&ran.lines()[0], "snapshot_write_stall").is_some_and(|text| text.contains("snapshot_slots")));
+    assert!(warning(&ran.lines()[0], "snapshot_stall").is_some_and(|text| text.contains("snapshot_slots")));
 }
 
 #[test]

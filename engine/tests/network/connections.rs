@@ -41,10 +41,7 @@ fn a_connection_that_has_not_settled_says_so() {
     let unsettled = |run: [&str; 2]| {
         let ran = SimulatedRun::of(FAR, &[&["delay=75ms", "network.loss=0.0001", "client_loss=0"][..], &run].concat());
         let line = ran.lines().remove(0);
-        (
-            line["warnings"].to_string().contains("unsettled_connection"),
-            line["completed_per_s"].as_f64().expect("a rate"),
-        )
+        (line["warnings"].to_string().contains("not_settled"), line["completed_per_s"].as_f64().expect("a rate"))
     };
     let (is_warned, rate) = unsettled(["warmup=1s", "duration=3s"]);
     assert!(is_warned && rate > 80.0, "{rate}");

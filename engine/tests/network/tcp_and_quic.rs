@@ -34,7 +34,7 @@ fn tls_carries_a_linearizable_run_across_a_restart() {
     let transport = if uring_works() { "transport=uring,tokio-tcp" } else { "transport=tokio-tcp" };
     for point in points(&run(config, &["--check", "--set", transport])) {
         assert!(point["checked"] == true && point["errors"] == 0, "{point}");
-        assert!(!point["warnings"].to_string().contains("malformed_frames"), "{point}");
+        assert!(!point["warnings"].to_string().contains("malformed frames"), "{point}");
     }
 }
 

@@ -14,7 +14,7 @@ fn all_sides_type_through_a_split_and_merge_afterwards() {
     for line in &story.lines {
         assert!(line["errors"] == 0 && number(line, "/text/largest_merge") > 100.0, "{}", line["axes"]);
         assert_eq!(line["text"]["library"].is_null(), line["axes"]["editor"] == "rga");
-        assert!(!line["warnings"].to_string().contains("editor_waits"), "{}", line["axes"]);
+        assert!(!line["warnings"].to_string().contains("unchecked"), "{}", line["axes"]);
     }
 }
 

@@ -100,7 +100,7 @@ pub fn make_hostile(dir: &Path) {
         line["axes"]["machine"] = name.as_str().into();
         if line["axes"]["protocol"] == "zab" {
             line["axes"]["protocol"] = name.as_str().into();
-            line["warnings"] = vec![format!("late: {name}")].into();
+            line["warnings"] = vec![format!("generator_limited: {name}")].into();
         }
     });
 }

@@ -248,7 +248,11 @@ fn behind_a_proxy_or_a_gateway_each_election_is_found_once() {
         let _proxy = Server::start(&cluster.desk, &mut proxy, &address);
         let (endpoints, before) = (format!("etcd.endpoints={address}"), term(&cluster));
         let ran = run(&cluster.desk, &[&endpoints, "etcd.watchers=1"]);
-        assert!(ran.warning("proxied").is_some() && ran.elections() <= term(&cluster) - before, "{kind}: {}", ran.line);
+        assert!(
+            ran.warning("forwarded").is_some() && ran.elections() <= term(&cluster) - before,
+            "{kind}: {}",
+            ran.line
+        );
 
         let (leader, before) = (cluster.leader(), term(&cluster));
         let mut command = command(&cluster.desk, &[&endpoints, "until_answered=1200"]);
@@ -257,7 +261,7 @@ fn behind_a_proxy_or_a_gateway_each_election_is_found_once() {
             cluster.kill(leader);
         });
         assert!(
-            ran.warning("new_leader").is_some() && number(&ran.line, "/faults/0/lost") == 0.0,
+            ran.warning("leader_changed").is_some() && number(&ran.line, "/faults/0/lost") == 0.0,
             "{kind}: {}",
             ran.line
         );

@@ -29,7 +29,7 @@ const BROKEN: &[Row] = &[
     Row { switches: "steady.forgets", usual: ("lines", 3), test: |store| store.fails_check("has lost", &[]) },
     Row { switches: "steady.forgets", usual: ("http", 3), test: |store| store.fails_check("lost", &["keys=uniform:50"]) },
     Row { switches: "steady.stale-leader", usual: ("http", 5), test: |store| store.fails_check("stale read", &[]) },
-    Row { switches: "steady.misses", usual: ("http", 3), test: |store| drop(store.fails_gate("empty_reads", &["reads=0.5"])) },
+    Row { switches: "steady.misses", usual: ("http", 3), test: |store| drop(store.fails_gate("wrong_reads", &["reads=0.5"])) },
     Row { switches: "steady.errors", usual: ("lines", 3), test: errors_are_counted_and_quoted },
     Row { switches: "steady.mute", usual: ("http", 3), test: lost_writes_are_errors_and_no_outage },
 ];
@@ -59,15 +59,14 @@ const HONEST: &[Row] = &[
 ];
 
 /// Warnings that accuse a store.
-const ALARMS: [&str; 10] = [
+const ALARMS: [&str; 9] = [
     "unreplicated",
     "unsynced",
     "local_reads",
     "server_errors",
-    "empty_reads",
-    "unanswered",
+    "wrong_reads",
     "overloaded",
-    "no_leader",
+    "not_settled",
     "warming_up",
     "disturbed",
 ];

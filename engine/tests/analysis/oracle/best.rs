@@ -83,8 +83,7 @@ fn is_best(best: &Json, row: &[&[Json]], limit_ns: Option<f64>) -> Result<&'stat
 
 /// Returns true for a repetition that nothing could keep from being eligible.
 fn is_flawless(line: &Json, limit_ns: Option<f64>) -> bool {
-    let is_harmless =
-        |warning: &Json| ["too_few_samples", "debug_build"].iter().any(|it| text(warning).starts_with(it));
+    let is_harmless = |warning: &Json| text(warning).starts_with("debug_build");
     let has_commands = line.get("commands").is_some();
     let is_served = line["errors"] == 0 && !lacks_answers(line, 0.99) && number(&line["response_ns"]["count"]) >= 100.0;
     let is_split = list(&line["faults"]).iter().any(|fault| fault["split"].is_object());

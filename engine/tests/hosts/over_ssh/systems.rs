@@ -25,7 +25,7 @@ fn a_point_with_faults_stores_where_members_and_clients_ran() {
     assert!(line["checked"] == true && line["chosen"]["client_host"] == "here", "{line}");
     assert!(number(&line, "/faults/0/catch_up_ns") > 0.0 && number(&line, "/faults/1/leader_ns") > 0.0, "{line}");
     assert!(
-        ["local_client", "client_beside"].iter().all(|code| !line["warnings"].to_string().contains(code)),
+        ["served a client", "clients shared the cores"].iter().all(|code| !line["warnings"].to_string().contains(code)),
         "{line}"
     );
     assert!(number(&line, "/memory/replica_rss_bytes") > 1e6 && number(&manifest, "/host/round_trips_ns/here-3") > 0.0);

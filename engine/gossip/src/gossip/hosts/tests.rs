@@ -190,7 +190,7 @@ fn turns_and_wake_ups_are_late_after_half_a_cycle() {
     let start = first_cycle::<Progress>(&point);
     // The host's 30 nodes have their turns from 20 to 30 ms, and from 40 to 50 ms.
     for (from_ms, until_ms, late_turns, stalls, warning) in
-        [(20, 30, 0, 0, None), (20, 40, 30, 1, Some("late_rounds")), (31, 47, 0, 1, Some("stalled_hosts"))]
+        [(20, 30, 0, 0, None), (20, 40, 30, 1, Some("late_rounds")), (31, 47, 0, 1, Some("late_rounds"))]
     {
         let host_stall = start + from_ms * MS..start + until_ms * MS;
         let trials =
