@@ -115,7 +115,7 @@ fn overload_at_the_end_of_a_sweep_is_its_finding() {
     ran.never_says("Overloaded");
     let capped = SimulatedRun::of_cluster("", &["rate=[100,1000]", "delay=10ms", "in_flight_limit=10", "duration=1s"]);
     capped.says("Max throughput: at least 100/s");
-    capped.says("max throughput is only a lower bound: load.in_flight_limit was the bottleneck");
+    capped.says("max throughput is only a lower bound: the limit on commands in flight was the bottleneck");
 }
 
 #[test]
@@ -176,7 +176,7 @@ fn overload_is_said_only_of_the_points_that_have_it() {
 #[test]
 fn a_slow_transaction_of_a_living_client_is_not_in_doubt() {
     let set = ["machine=bank", "groups=2", "arrival=closed", "outstanding=1", "client_delay=150ms", "vote_timeout=5s"];
-    let ran = SimulatedRun::of_cluster("", &[&set[..], &["duration=5s", "resend=2s"]].concat());
+    let ran = SimulatedRun::of_cluster("", &[&set[..], &["duration=5s", "resend=2s", "recheck=500ms"]].concat());
     assert_eq!(ran.document["points"][0]["transactions"]["in_doubt"], 0);
     ran.says("p50: 600 ms");
     ran.says("transactions.recheck is 500ms, which is shorter than many transactions");

@@ -30,7 +30,7 @@ fn clients_that_cannot_send_the_load_are_named_beside_the_nearest_setting() {
     let config = "name = 'x'
         cluster = { transport = 'sim', replicas = 9, copies = 3, groups = [9, 18] }
         network.nic = '50Mbit'
-        load = { rate = 1000, payload = '8KiB' }
+        load = { rate = 1000, payload = '8KiB', clients = 1 }
         run = { warmup = '200ms', duration = '1s' }";
     assert_eq!(findings(config, &[])["best"][0]["limited_by_generator"].as_array().unwrap().len(), 2);
 }

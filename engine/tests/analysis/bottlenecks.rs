@@ -141,7 +141,7 @@ fn the_bottleneck_is_found_in_any_group_and_the_remedy_names_the_key_in_effect()
 #[ignore = "long unless optimised"]
 fn the_nic_of_a_single_client_makes_max_throughput_a_lower_bound() {
     let config = "name = 'x'\ncluster = { transport = 'sim', replicas = 5, machine = 'kv' }\nnetwork.nic = '20Mbit'
-        reads.mode = 'stale'\nload = { payload = '2000B', reads = 1.0, keys = 'uniform:10', rate = [800, 2000] }
+        reads.mode = 'stale'\nload = { payload = '2000B', reads = 1.0, keys = 'uniform:10', rate = [800, 2000], clients = 1 }
         run = { warmup = '200ms', duration = '1s' }";
     let ran = crate::support::simulated_run::SimulatedRun::of(config, &[]);
     ran.says("a client's NIC");

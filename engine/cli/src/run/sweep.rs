@@ -123,7 +123,8 @@ impl Sweep<'_> {
         match self.spec.stopping_rule() {
             Some(rule) => {
                 self.add_seeds(rule, interrupted, observer)?;
-                self.add_rounds(rule, interrupted, observer)
+                let is_decided = !self.to_prove.is_empty() && self.spec.only_proves_slo();
+                if is_decided { Ok(()) } else { self.add_rounds(rule, interrupted, observer) }
             }
             None => Ok(()),
         }

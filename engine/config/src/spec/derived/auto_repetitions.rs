@@ -12,7 +12,8 @@ use std::time::Duration;
 use serde_json::Value as Json;
 use toml::de::{DeTable, DeValue};
 
-use crate::spec::keys::key::{MIN_ROUNDS, MINUTE};
+use crate::spec::Spec;
+use crate::spec::keys::key::{Key, MIN_ROUNDS, MINUTE};
 use crate::spec::keys::value::AUTO;
 use crate::spec::keys::{BUDGET, PRECISION, REPETITIONS};
 use crate::spec::settings::point::{Point, Run};
@@ -30,6 +31,16 @@ impl StoppingRule {
     /// Returns whether a resolved config has a rule.
     pub fn is_in_resolved(resolved: &Json) -> bool {
         resolved[REPETITIONS.section][REPETITIONS.name] == AUTO
+    }
+}
+
+impl Spec {
+    /// Returns whether seeds are added only to decide an SLO, since the config asks for no precision and has no budget.
+    pub fn only_proves_slo(&self) -> bool {
+        let points = self.points();
+        let is_failover = points.iter().all(Point::is_simulated) && points.iter().any(|it| !it.faults().is_empty());
+        let is_default = |key: &Key| self.values(key).first() == key.default_value().as_ref();
+        is_failover && is_default(&PRECISION) && is_default(&BUDGET)
     }
 }
 
@@ -72,7 +83,6 @@ pub fn without_repetitions(config: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::spec::{MIN_ROUNDS, Spec};
 
     fn parse(run: &str, set: &[&str]) -> Result<Spec, String> {
         let set: Vec<String> = set.iter().map(ToString::to_string).collect();

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use crate::spec::keys::key::{Draft, Key};
+use crate::spec::keys::key::{Draft, Key, MIN_ROUNDS};
 use crate::spec::keys::value::Value;
 use crate::spec::keys::{self, BUDGET, DURATION, PRECISION, REPETITIONS, WARMUP};
 use crate::spec::metrics::Metric;
@@ -76,10 +76,10 @@ pub(in crate::spec) fn first_run(asked: Run, points: &[Point], metrics: &[Metric
     run.fitted(&points[0], round_trip, points.iter().any(|point| point.network.emulation == Emulation::Packets))
 }
 
-/// Gives one repetition to a config that sets none, unless further ones could change its answer.
+/// Gives a number of repetitions to a config that sets none, unless its answer decides how many it needs.
 ///
 /// A simulation without faults settles within one long window, and trials have their own count. A running cluster gets no more load
-/// than its user has asked for. In real time, a config that sets its duration has planned its time.
+/// than its user has asked for. A config that sets its duration has planned its time, unless an SLO must hold in any failover.
 pub(in crate::spec) fn assume_repetitions(
     settings: &mut [Vec<Value>],
     drafts: &mut [Draft],
@@ -90,13 +90,18 @@ pub(in crate::spec) fn assume_repetitions(
     let needs_rounds = |Draft { point, .. }: &Draft| match () {
         () if !point.has_load() || point.is_stream() => wants_rounds,
         () if point.is_attached() || point.until_answered.is_some() => false,
-        () if point.is_virtual() => !point.faults().is_empty() || wants_rounds && !point.is_auto(&DURATION),
+        () if point.is_virtual() && point.faults().is_empty() => wants_rounds && !point.is_auto(&DURATION),
         () => point.is_auto(&DURATION) || wants_rounds || has_slo && !point.faults().is_empty(),
     };
-    if !is_given(&REPETITIONS) && !drafts.iter().any(needs_rounds) {
-        settings[keys::position(&REPETITIONS)] = vec![Value::Count(1)];
-        drafts.iter_mut().for_each(|draft| draft.run.repetitions = 1);
-    }
+    let count = match () {
+        () if is_given(&REPETITIONS) => return,
+        () if !drafts.iter().any(needs_rounds) => 1,
+        // Seeds give a simulated failover an interval, and one of a few percent would take hundreds.
+        () if !wants_rounds && !has_slo && drafts.iter().all(|draft| draft.point.is_simulated()) => MIN_ROUNDS,
+        () => return,
+    };
+    settings[keys::position(&REPETITIONS)] = vec![Value::Count(count as u64)];
+    drafts.iter_mut().for_each(|draft| draft.run.repetitions = count);
 }
 
 impl Run {
@@ -123,7 +128,6 @@ impl Run {
 
 #[cfg(test)]
 mod tests {
-    use super::*;
     use crate::spec::Spec;
 
     fn spec(settings: &str) -> Spec {
@@ -168,7 +172,8 @@ mod tests {
         const FAULT: &str = "[[faults]]\nat = '1s'\nkind = 'kill'";
         let has_rounds = |settings: &str| spec(settings).stopping_rule().is_some();
         assert!(has_rounds("") && !has_rounds("run.duration = '5s'") && !has_rounds("run.repetitions = 3"));
-        assert!(!has_rounds("cluster.transport = 'sim'") && has_rounds(&format!("cluster.transport = 'sim'\n{FAULT}")));
+        let seeds = |settings: &str| spec(&format!("cluster.transport = 'sim'\n{settings}")).run().repetitions;
+        assert_eq!([seeds(""), seeds(FAULT), seeds(&format!("run.duration = '5s'\n{FAULT}"))], [1, 10, 1]);
         assert!(has_rounds(&format!("run.duration = '5s'\nquestion.slo = 'downtime<1s'\n{FAULT}")));
     }
 }

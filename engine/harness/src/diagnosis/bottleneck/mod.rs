@@ -216,7 +216,7 @@ impl<'a> Evidence<'a> {
     /// Returns the remedy for a limit of the load generator. Where the config leaves it open, the run has already raised it.
     fn raise(&self, key: &Key) -> String {
         match (self.point.is_auto(key), self.point.is_attached()) {
-            (false, _) => format!("Raise {key}"),
+            (false, _) => format!("Raise {}", key.full()),
             (true, true) => "Set a higher limit, if the running cluster can bear it".into(),
             (true, false) => "Shorten the response time".into(),
         }

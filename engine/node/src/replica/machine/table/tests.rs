@@ -50,7 +50,10 @@ fn the_table_and_its_snapshots_agree_with_a_map() {
                 expected = Pairs::from_iter(map.clone());
             }
             let budget = 100 + prng.below(4 * keys) as usize;
-            if table.snapshot_step(budget, |key, value| visited.push((key.into(), value.into()))) {
+            if table.snapshot_step(budget, |key, value| {
+                visited.push((key.into(), value.into()));
+                0
+            }) {
                 assert_eq!(std::mem::take(&mut visited), expected, "seed {seed}");
                 snapshots += 1;
             }
@@ -71,7 +74,10 @@ fn many_keys_with_one_beginning_are_sorted_in_bounded_steps() {
     let mut is_done = false;
     while !is_done {
         let before = visited.len();
-        is_done = table.snapshot_step(16_000, |key, _| visited.push(key.to_vec()));
+        is_done = table.snapshot_step(16_000, |key, _| {
+            visited.push(key.to_vec());
+            0
+        });
         assert!(visited.len() - before <= 1000);
     }
     keys.sort();
@@ -93,9 +99,9 @@ fn memory_stays_within_three_times_the_data_and_32_bytes_a_key() {
     for value_len in [0, 8, 16, 100, 1000] {
         let mut table = Table::default();
         for _ in 0..4 {
-            table.snapshot_step(1, |_, _| ());
+            table.snapshot_step(1, |_, _| 0);
             (0..3000_u64).for_each(|key| put(&mut table, &key.to_le_bytes(), &vec![0; value_len]));
-            assert!(table.snapshot_step(usize::MAX, |_, _| ()));
+            assert!(table.snapshot_step(usize::MAX, |_, _| 0));
             let used = table.arena.size() + table.index.size();
             assert!(used <= 3 * table.bytes() + 32 * table.len());
         }
