@@ -328,8 +328,20 @@ fn the_terminal_ends_with_the_answer_and_the_report() {
 #[ignore = "long unless optimised"]
 fn an_slo_passes_or_fails_a_run() {
     let desk = Desk::new(&format!("{CLUSTER}load.rate = 200\n{LEADER_DIES}"));
-    let run =
-        |slo: &str| desk.run(&["run", "x.toml", "-q", "-v", "--set", "election_timeout=150ms,600ms", "--slo", slo]);
+    let run = |slo: &str| {
+        desk.run(&[
+            "run",
+            "x.toml",
+            "-q",
+            "-v",
+            "--set",
+            "election_timeout=150ms,600ms",
+            "--set",
+            "repetitions=1",
+            "--slo",
+            slo,
+        ])
+    };
     let held = run("p50<1s, downtime<2s,errors<=0,throughput>100/s");
     assert!(held.code == Some(0) && held.out.contains("throughput>100/s is met\n"), "{held:?}");
     let missed = run("p50<1s,no-service<500ms");

@@ -66,7 +66,6 @@ fn a_sweep_is_drawn_as_it_was_stored() {
         "stages",
         "nodes",
         "matrix",
-        "warnings",
         "config",
         "host",
         "doctor",

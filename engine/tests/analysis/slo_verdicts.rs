@@ -125,7 +125,7 @@ fn an_slo_that_another_election_may_miss_has_a_narrow_margin() {
 fn one_repetition_has_a_narrow_margin_only_if_an_election_decides_it() {
     let paused = |timeout: &str| {
         let fault = "faults = [{ at = '500ms', kind = 'pause', for = '400ms' }]";
-        SimulatedRun::of_cluster(fault, &["rate=500", "slo=downtime<450ms", timeout])
+        SimulatedRun::of_cluster(fault, &["rate=500", "slo=downtime<450ms", "repetitions=1", timeout])
     };
     paused("election_timeout=230ms").says("in a single repetition, and another may miss the SLO");
     paused("election_timeout=1s").never_says("narrow");

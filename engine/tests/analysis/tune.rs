@@ -449,6 +449,7 @@ fn a_client_that_cannot_keep_its_schedule_ends_with_its_own_code() {
         "replicas=1",
         "delay=0us",
         "cost.turn=10ms",
+        "clients=1",
         "linger=0us",
         "tune=[window]",
         "commands=8",

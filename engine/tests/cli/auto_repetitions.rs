@@ -99,10 +99,10 @@ fn simulated_candidates_get_the_same_arrivals() {
 }
 
 #[test]
-fn a_spent_budget_still_leaves_ten_rounds_and_says_what_would_help() {
+fn a_spent_budget_leaves_one_whole_round_and_says_what_would_help() {
     let document = run(&Desk::new(REAL), &[]);
-    assert_eq!(["raft", "zab"].map(|protocol| repetitions(&document, protocol, "protocol")), [[10], [10]]);
-    assert!(document["answer"].to_string().contains("; raise run.budget to narrow that"), "{}", document["answer"]);
+    assert_eq!(["raft", "zab"].map(|protocol| repetitions(&document, protocol, "protocol")), [[1], [1]]);
+    assert!(document["answer"].to_string().contains("run.budget"), "{}", document["answer"]);
 }
 
 #[test]

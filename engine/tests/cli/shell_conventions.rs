@@ -133,8 +133,8 @@ fn settings_that_an_override_leaves_without_effect_are_named_before_and_after_th
 fn list_explains_a_key_and_a_bare_name_is_a_config() {
     let desk = Desk::new("");
     let said = desk.run(&["list", "swim.confirmations"]).out;
-    assert!(said.contains("  default  `2`\n") && said.contains("`swim.lifeguard` true"), "{said}");
-    assert!(desk.run(&["list", "etcd.program"]).out.ends_with("  needs    the protocol etcd\n"));
+    assert!(said.contains("  default    `2`\n") && said.contains("`swim.lifeguard` true"), "{said}");
+    assert!(desk.run(&["list", "etcd.program"]).out.contains("  needs      the protocol etcd\n"));
     assert!(desk.run(&["list", "faults.kind"]).out.contains("\"kill\""));
     assert!(desk.run(&["list", "durability"]).out.contains("name = \"durability\""));
     assert!(desk.run(&["list", "durability.toml"]).out.contains("name = \"durability\""));

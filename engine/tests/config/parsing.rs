@@ -40,7 +40,7 @@ fn defaults_are_the_documented_ones() {
     let load = &point.load;
     assert_eq!(load.arrival, Arrival::Poisson { rate: 10_000.0 });
     assert_eq!((load.clients, load.payload, load.in_flight_limit), (1, 16, 65536));
-    assert_eq!((load.keys, load.resend), (Keys::Uniform { count: 1_000_000 }, Duration::from_secs(1)));
+    assert_eq!((load.keys, load.resend), (Keys::Uniform { count: 1_000_000 }, Duration::from_millis(600)));
     assert_eq!(point.reads.mode, ReadsMode::Log);
     let transport = &point.transport_options;
     let built_in = quorumbench_transports::Options::default();
@@ -229,15 +229,15 @@ fn coordinates_are_full_and_in_their_shortest_form() {
         "snapshot_slots": "auto", "snapshot_bytes": "auto", "snapshot_basis": "auto", "durability": "none",
         "trailing_slots": 5000,
         "commands": 64, "bytes": "64KiB", "linger": "1500us",
-        "arrival": "poisson", "rate": 50000, "clients": 16, "payload": "64B", "resend": "1s", "in_flight_limit": 65536,
+        "arrival": "poisson", "rate": 50000, "clients": 16, "payload": "64B",
         "tls": false, "zero_copy_threshold": "off", "gather_threshold": "1KiB", "cores": 1, "emulation": "none",
     });
     assert_eq!(serde_json::Value::from(point.axes()), expected);
     let axes = Spec::keys().iter().filter(|key| key.axis && point.coordinate(key).is_some());
     assert_eq!(
         axes.count(),
-        point.axes().len() + 4,
-        "window, pinning, congestion control and the notice of a commit are left open"
+        point.axes().len() + 6,
+        "window, pinning, congestion control, the notice of a commit, the limit in flight and the time to resend are left open"
     );
 }
 
@@ -392,10 +392,10 @@ fn bundled_configs_are_valid_and_ask_a_question() {
         ("disk-timeout", 5, 13_515_000),
         ("durability-long", 30, 220_000),
         ("durability", 9, 42_000),
-        ("editing", 4, 336_000),
+        ("editing", 4, 325_776),
         ("everywhere", 3, 264_000),
-        ("failover-long", 9, 243_000),
-        ("failover", 6, 38_400),
+        ("failover-long", 9, 118_800),
+        ("failover", 6, 26_400),
         ("fan-out", 24, 6_000),
         ("flexible-quorums", 3, 18_000),
         ("follower-reads", 8, 55_000),
@@ -436,9 +436,9 @@ fn bundled_configs_are_valid_and_ask_a_question() {
         ("slow-follower", 3, 126_000),
         ("smoke", 24, 9_600),
         ("split-brain", 3, 63_600),
-        ("system-curve", 1, 3_000),
+        ("system-curve", 1, 60_000),
         ("system-drill", 1, 61_000),
-        ("system-failover", 1, 93_000),
+        ("system-failover", 1, 75_000),
         ("system-faults", 3, 103_500),
         ("system-gate", 1, 600_000),
         ("systems", 12, 309_600),
@@ -448,8 +448,8 @@ fn bundled_configs_are_valid_and_ask_a_question() {
         ("tune-raft", 24, 156_000),
         ("uneven-links", 8, 110_000),
         ("virtual-disk", 12, 72_000),
-        ("wan-five-regions", 6, 42_000),
-        ("wan-three-regions", 9, 63_000),
+        ("wan-five-regions", 6, 36_000),
+        ("wan-three-regions", 9, 54_000),
         ("wan", 6, 168_000),
         ("window-sweep", 21, 120_000),
         ("ycsb", 45, 180_000),

@@ -102,6 +102,7 @@ fn the_program_chooses_alike_for_all_transports_machines_and_logs() {
         if let Some(congestion) = &point.tcp_congestion {
             expected["congestion"] = congestion.as_str().into();
         }
+        expected["clients"] = 1.into();
         assert_eq!(Json::from(point.chosen.clone()), expected, "{:?}", point.axes);
         assert_eq!(point.axes["threads"], "own");
     }

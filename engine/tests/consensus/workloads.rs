@@ -58,7 +58,7 @@ fn every_protocol_and_store_is_preloaded_also_after_a_restart() {
 
 #[test]
 fn a_run_says_how_many_keys_fit_into_its_limit() {
-    let ran = SimulatedRun::of(CLUSTER, &["load.reads=1", "payload=960B", "preload_limit=750KB"]);
+    let ran = SimulatedRun::of(CLUSTER, &["load.reads=1", "payload=60B", "preload_limit=75KB"]);
     ran.says("only 250 of 1,000 keys fit into load.preload_limit");
     assert_near(number(&ran.document["points"][0], "/operations/empty_reads"), 0.75, 0.05);
 }

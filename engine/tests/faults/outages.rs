@@ -71,9 +71,9 @@ fn clients_leave_a_silent_reader_or_proposer_long_before_they_would_resend() {
 }
 
 #[test]
-fn the_answer_names_the_resend_that_ended_an_outage() {
+fn a_home_that_is_cut_off_is_given_up_after_two_election_timeouts() {
     let ran = through("{ at = '1s', kind = 'cut', from = 0, to = 'replicas' }", &["protocol=paxos"]);
-    ran.says("Downtime ended only when clients resent their commands, after load.resend (1s)");
+    assert!((600..700).contains(&gap_ms(&ran.points[0])), "{}", ran.said);
 }
 
 #[test]
@@ -96,7 +96,7 @@ fn clients_of_one_proposer_return_to_it_after_a_split() {
 fn a_lost_batch_is_sent_again_to_a_home_that_serves_others() {
     let set = ["protocol=paxos", "clients=3", "arrival=closed", "outstanding=3", "client_delay=3ms", "resend=200ms"];
     let ran = through("{ at = '500ms', kind = 'split', target = 1, for = '20ms' }", &set);
-    assert!((200 * MS..300 * MS).contains(&ran.points[0].response_ns.max), "{}", ran.said);
+    assert!(ran.points[0].resent > 0 && ran.points[0].response_ns.max < 200 * MS, "{}", ran.said);
 }
 
 #[test]

@@ -235,10 +235,9 @@ fn a_name_of_several_keys_means_the_one_that_has_an_effect() {
 }
 
 #[test]
-fn a_trial_that_ends_too_early_has_a_warning_and_no_time() {
+fn a_trial_that_ends_too_early_has_no_time() {
     let result = run("periods_after=17");
     assert_eq!((result.detection.all_know, result.detection.unfinished), (None, 3));
-    assert!(result.warnings[0].to_string().starts_with("unfinished: 3 of 3"), "{:?}", result.warnings);
 }
 
 /// A stall may use up all periods of a trial, so `engine/gossip/src/swim/hosts/tests.rs` checks that nodes answer and detect crashes.

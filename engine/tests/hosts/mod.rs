@@ -49,7 +49,7 @@ fn the_cores_of_a_replica_share_its_host_without_a_warning() {
     assert_eq!(said.code, Some(0), "{said:?}");
     let point = &whole(&said.out)["points"][0];
     assert_eq!(point["hosts"]["replicas"].as_array().map(Vec::len), Some(6), "{point}");
-    assert!(!point["warnings"].to_string().contains("shared_hosts"), "{}", point["warnings"]);
+    assert!(!point["warnings"].to_string().contains("replicas shared"), "{}", point["warnings"]);
 }
 
 #[test]
@@ -68,7 +68,14 @@ fn two_builds_take_turns_on_the_hosts() {
 #[test]
 #[ignore = "long"]
 fn automatic_repetitions_run_whole_rounds_on_the_hosts() {
-    let set = ["protocol=raft,multipaxos", "repetitions=auto", "budget=1s", "warmup=10ms", "until_answered=50"];
+    let set = [
+        "protocol=raft,multipaxos",
+        "repetitions=auto",
+        "precision=50%",
+        "budget=10m",
+        "warmup=10ms",
+        "until_answered=50",
+    ];
     let said = here(&[&["run", "x.toml", "--json"][..], &support::set_arguments(&set)].concat());
     assert_eq!(said.code, Some(0), "{said:?}");
     let document = whole(&said.out);

@@ -60,7 +60,7 @@ fn a_follower_that_returns_from_isolation_stalls_no_leader() {
 #[ignore = "long unless optimised"]
 fn no_protocol_sends_a_missed_value_twice() {
     let ran = run("load = { rate = 3000, payload = '1KiB' }
-        faults = [{ at = '1s', kind = 'kill', target = 'follower', for = '2s' }]");
+        faults = [{ at = '1s', kind = 'kill', target = 'follower', for = '2s' }]\nrun.repetitions = 1");
     ran.has("/faults/0/catch_up_bytes", 10e6..11.5e6);
 }
 

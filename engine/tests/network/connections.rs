@@ -63,7 +63,15 @@ fn a_window_is_long_enough_for_a_far_link() {
     for (delay, rate) in [("delay=45ms", 11_350.0), ("delay=73ms", 7_000.0)] {
         let ran = SimulatedRun::bundled(
             "peak",
-            &["protocol=raft", "transport=sim", "repetitions=1", "outstanding=1024", delay],
+            &[
+                "protocol=raft",
+                "transport=sim",
+                "repetitions=1",
+                "outstanding=1024",
+                "warmup=auto",
+                "duration=auto",
+                delay,
+            ],
         );
         ran.has("/completed_per_s", 0.99 * rate..1.01 * rate);
     }

@@ -38,14 +38,14 @@ fn compare(desk: &Desk) -> Said {
     desk.run(&["compare", "nights/1", "nights/2", "--json", "--metric", "p99"])
 }
 
-fn set_resend(run: &Path) {
-    edit_manifest(run, |manifest| manifest["spec"]["load"]["resend"] = "3s".into());
-    edit_points(run, |_, line| line["axes"]["resend"] = "3s".into());
+fn set_heartbeat(run: &Path) {
+    edit_manifest(run, |manifest| manifest["spec"]["cluster"]["heartbeat"] = "3s".into());
+    edit_points(run, |_, line| line["axes"]["heartbeat"] = "3s".into());
 }
 
-fn change_default_resend(run: &Path) {
-    set_resend(run);
-    edit_manifest(run, |manifest| manifest["defaults"]["load"]["resend"] = "3s".into());
+fn change_default_heartbeat(run: &Path) {
+    set_heartbeat(run);
+    edit_manifest(run, |manifest| manifest["defaults"]["cluster"]["heartbeat"] = "3s".into());
 }
 
 /// An edit that makes a run one of a later program, and the words for it.
@@ -60,7 +60,7 @@ const CHANGES: [Change; 3] = [
         |run| edit_points(run, |_, line| line["chosen"]["novel"] = "on".into()),
         "novel changed from an unrecorded value to on",
     ),
-    (change_default_resend, "the default of load.resend changed from 1s to 3s"),
+    (change_default_heartbeat, "the default of cluster.heartbeat changed from 50ms to 3s"),
 ];
 
 #[test]
@@ -121,13 +121,13 @@ fn the_habits_that_zab_had_before_they_became_keys_are_named() {
 fn a_value_that_a_config_sets_is_no_default() {
     let desk = measured(CONFIG);
     night(&desk, 1, 1);
-    set_resend(&night(&desk, 2, 1));
+    set_heartbeat(&night(&desk, 2, 1));
     fails(
         &desk.run(&["compare", "nights/1", "nights/2", "--fail-on", "worse"]),
         2,
-        &["resend is 1s in base and 3s in new"],
+        &["heartbeat is 50ms in base and 3s in new"],
     );
-    assert_eq!(whole(&compare(&desk).out)["differences"][0]["name"], "load.resend");
+    assert_eq!(whole(&compare(&desk).out)["differences"][0]["name"], "cluster.heartbeat");
 }
 
 #[test]
@@ -162,13 +162,13 @@ fn history_names_a_changed_default_and_still_finds_a_later_change() {
         assert!(changes.len() == 1 && changes[0]["ratio"] == 2.0, "{changes:?}");
         assert!(document["notes"].to_string().contains(words), "{}", document["notes"]);
     }
-    let steady = history(change_default_resend, [1, 1, 1]);
+    let steady = history(change_default_heartbeat, [1, 1, 1]);
     assert_eq!(steady["series"][0]["values"].as_array().map(Vec::len), Some(21), "the series goes on");
 }
 
 #[test]
 fn a_changed_default_leaves_a_short_history_undecided() {
-    for (change, code) in [(change_default_resend as fn(&Path), 6), (|_| (), 3)] {
+    for (change, code) in [(change_default_heartbeat as fn(&Path), 6), (|_| (), 3)] {
         let desk = measured(CONFIG);
         night(&desk, 1, 1);
         night(&desk, 2, 1);

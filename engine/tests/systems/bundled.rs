@@ -67,6 +67,6 @@ fn the_overrides_of_a_description_yield_to_those_of_the_user() {
     let plan = |more: &[&str]| {
         run_bare(&desk, &[&["run", "system-failover", "--system", "postgres", "--dry-run"], more].concat()).out
     };
-    assert_eq!(plan(&[]), plan(&["--set", "repetitions=3"]));
-    assert_ne!(plan(&[]), plan(&["--set", "repetitions=6"]));
+    assert_eq!(plan(&[]), plan(&["--set", "budget=170s"]));
+    assert_ne!(plan(&[]), plan(&["--set", "budget=5m"]));
 }

@@ -1,6 +1,6 @@
 //! Command `quorumbench run`: runs experiments, alone or interleaved with another build.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::io::{self, IsTerminal};
 use std::net::{SocketAddr, TcpListener};
 use std::path::{Path, PathBuf};
@@ -457,7 +457,7 @@ impl RunArgs {
         let spec = searched.as_ref().unwrap_or(spec);
         let chosen = spec.chosen().map(|places| places.iter().map(|place| place + 1).collect());
         let points: Vec<usize> = chosen.unwrap_or_else(|| (1..=spec.points().len()).collect());
-        let loads = self.loads_for_both(spec, &points, &out, interrupted)?;
+        let loads = shared_load::of(spec, &points, &self.hosts, &out, interrupted)?;
         let plan = Interleaving {
             programs,
             config,
@@ -526,20 +526,6 @@ impl RunArgs {
             flags: flags.iter().filter_map(|&(flag, is_set)| is_set.then_some(flag)).collect(),
         };
         Ok([build(systems, self.base_commit.clone()), build(self.systems.paths(), measured_commit())])
-    }
-
-    /// Settles the closed loops with this build, and returns the commands outstanding that both builds get.
-    fn loads_for_both(
-        &self,
-        spec: &Spec,
-        numbers: &[usize],
-        out: &Path,
-        interrupted: &AtomicBool,
-    ) -> Result<BTreeMap<usize, usize>, CommandError> {
-        let is_probed = spec.points().iter().any(shared_load::needs_probe);
-        let _hosts = if is_probed { self.hosts.connect(std::slice::from_ref(spec), None, true)? } else { None };
-        systems::keep_logs_in(out);
-        Ok(shared_load::of(spec, numbers, &out.join(LOGS), interrupted)?)
     }
 
     /// Searches with this build, and returns the config with the rates at which both builds are measured.

@@ -28,8 +28,8 @@ use quorumbench_node::measure::live::Live;
 use serde::Deserialize;
 use serde_json::Value as Json;
 
-use crate::run::hosts::run_of;
-use crate::run::settling::{Goal, Settled, settle};
+use super::hosts::run_of;
+use super::settling::{Goal, Settled, settle};
 
 /// Returns the runner of a point: that of a family, or else the one with clients and a cluster.
 pub(super) fn runner_of(point: &Point) -> &'static dyn Runner {

@@ -14,9 +14,14 @@ use quorumbench_machines::host;
 use super::time::{MIN_WARMUP_LATENCIES, closed_latency};
 use super::{Attempt, Goal, Settling, Unsettled, is_of_load};
 
+/// Measures a point, in full or as a probe.
+type Step<S, T> = fn(&mut S, Instrument) -> Result<Attempt<T>, RunError>;
+
 impl<T: AsRef<Measured>> Settling<'_, '_, T> {
     /// Returns the attempt with the least room that gives the highest throughput.
     pub(super) fn grow_room(&mut self, attempt: Attempt<T>) -> Result<Attempt<T>, RunError> {
+        let is_real = !attempt.instrument.point.is_virtual();
+        let attempt = if is_real { self.shrink_load(attempt, Self::attempt)? } else { attempt };
         self.grow_room_by(attempt, Self::attempt)
     }
 
@@ -27,6 +32,7 @@ impl<T: AsRef<Measured>> Settling<'_, '_, T> {
         // Faults give each client a role, which further clients would change.
         let ample = if point.faults().is_empty() { BTreeSet::new() } else { [Room::Clients].into() };
         let first = self.probe(Instrument { point: point.without_faults(), run: probe_run(run, latency), ample })?;
+        let first = self.shrink_load(first, Self::probe)?;
         let probed = self.grow_room_by(first, Self::probe)?;
         let point = probed.instrument.point.clone().with_faults_of(&point);
         let enough = Duration::from_secs_f64(MANY_COMMANDS / throughput(&probed).max(1.0)).max(MIN_WINDOW);
@@ -41,11 +47,22 @@ impl<T: AsRef<Measured>> Settling<'_, '_, T> {
         Ok(Instrument { point, run, ample: probed.instrument.ample })
     }
 
-    fn grow_room_by(
-        &mut self,
-        mut attempt: Attempt<T>,
-        measure: fn(&mut Self, Instrument) -> Result<Attempt<T>, RunError>,
-    ) -> Result<Attempt<T>, RunError> {
+    /// Takes commands out of a closed loop in which they conflict, for as long as that raises throughput.
+    fn shrink_load(&mut self, mut attempt: Attempt<T>, measure: Step<Self, T>) -> Result<Attempt<T>, RunError> {
+        while !attempt.instrument.ample.contains(&Room::InFlight)
+            && self.spent + attempt.cost <= self.goal.budget
+            && let Some(point) = attempt.instrument.point.with_fewer_conflicts()
+        {
+            let smaller = measure(self, Instrument { point, ..attempt.instrument.clone() })?;
+            if throughput(&attempt) > 0.0 && !self.has_gained(&attempt, &smaller) {
+                break;
+            }
+            attempt = smaller;
+        }
+        Ok(attempt)
+    }
+
+    fn grow_room_by(&mut self, mut attempt: Attempt<T>, measure: Step<Self, T>) -> Result<Attempt<T>, RunError> {
         while let Some((room, point)) = with_more_room(&attempt) {
             if self.spent + attempt.cost > self.goal.budget {
                 self.lacks_room = true;
@@ -73,10 +90,12 @@ impl<T: AsRef<Measured>> Settling<'_, '_, T> {
         for _ in 0..MAX_LONGER_PROBES {
             let run = attempt.instrument.run;
             let latency = closed_latency(&attempt).unwrap_or(run.duration);
-            if latency <= run.warmup / 2 {
+            let longer = probe_run(run, latency);
+            let cost = attempt.cost.mul_f64(longer.duration.div_duration_f64(run.duration));
+            if latency <= run.warmup / 2 || cost > self.goal.budget.mul_f64(MAX_PROBE_SHARE) {
                 break;
             }
-            attempt = self.attempt(Instrument { run: probe_run(run, latency), ..attempt.instrument })?;
+            attempt = self.attempt(Instrument { run: longer, ..attempt.instrument })?;
         }
         Ok(attempt)
     }
@@ -160,6 +179,8 @@ const MIN_REAL_GAIN: f64 = 0.15;
 const MIN_FULL: f64 = 0.7;
 const MIN_PROBE_WARMUP: Duration = Duration::from_millis(20);
 const MAX_LONGER_PROBES: usize = 4;
+/// The share of the budget that a longer probe may take.
+const MAX_PROBE_SHARE: f64 = 0.03;
 /// The commands that leave nothing to chance, and the shortest window that has several heartbeats.
 const MANY_COMMANDS: f64 = 2e6;
 const MIN_WINDOW: Duration = Duration::from_millis(200);

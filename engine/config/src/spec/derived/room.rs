@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use quorumbench_protocols::Setting;
 
-use crate::spec::keys::key::{Key, MAX_SLOTS};
+use crate::spec::keys::key::Key;
 use crate::spec::keys::{CLIENTS, IN_FLIGHT, IN_FLIGHT_LIMIT, MAX_CLIENTS, OUTSTANDING, RESEND, point_keys};
 use crate::spec::settings::names::{CounterName, MachineName, Placement};
 use crate::spec::settings::point::{Arrival, Point};
@@ -45,6 +45,24 @@ impl Point {
         }
         point.settle_window_anew();
         Some(point)
+    }
+
+    /// Returns a closed loop with fewer commands outstanding, if the run chooses their number and they can conflict with each other.
+    pub fn with_fewer_conflicts(&self) -> Option<Self> {
+        let Arrival::Closed { outstanding } = self.load.arrival else { return None };
+        let fewer = outstanding / GROWTH;
+        (self.may_conflict() && self.is_auto(&OUTSTANDING) && !self.is_attached() && fewer >= self.load.clients).then(
+            || {
+                let mut point = self.clone();
+                point.load.arrival.set_outstanding(fewer);
+                point.settle_window_anew();
+                point
+            },
+        )
+    }
+
+    pub(super) fn may_conflict(&self) -> bool {
+        self.has_transactions() || self.load.rmw > 0.0
     }
 
     /// Returns the point without stubs for its values, if the condition holds.
@@ -90,9 +108,8 @@ impl Point {
     fn more_in_flight(&self, commands: usize) -> Option<usize> {
         let is_padded = self.is_virtual() && (self.has_stub_values || self.cluster.machine == MachineName::Null);
         let fit = if is_padded { usize::MAX } else { MAX_BYTES_IN_FLIGHT / self.command_bytes() };
-        // More than fill the largest window twice would only wait.
-        let useful = 2 * MAX_SLOTS * self.full_batch() * usize::from(self.cluster.groups);
-        Some((GROWTH * commands).min(fit).min(useful).min(IN_FLIGHT as usize)).filter(|&more| more >= 2 * commands)
+        Some((GROWTH * commands).min(fit).min(self.max_useful_in_flight()).min(IN_FLIGHT as usize))
+            .filter(|&more| more >= 2 * commands)
     }
 
     /// Returns whether further clients would only add capacity. Faults, hosts and some workloads give each client a role.

@@ -40,8 +40,18 @@ impl Point {
         let batches = (SATURATING_BYTES / frame_bytes).max(MIN_SATURATING_BATCHES);
         let per_core = (1 << batches.ilog2()) * per_batch;
         let cores: usize = self.get(&CORES);
-        let outstanding = (per_core * cores).min(self.max_queue(cores));
+        let mut outstanding = (per_core * cores).min(self.max_queue(cores)).min(self.max_useful_in_flight());
+        if self.is_virtual() || self.may_conflict() {
+            outstanding = outstanding.min(FIRST_PROBED_OUTSTANDING);
+        }
         self.load.arrival.set_outstanding(outstanding.max(self.load.clients));
+    }
+
+    /// Returns the commands that fill the window four times, or the largest one if the config leaves it open. More would only wait.
+    pub(super) fn max_useful_in_flight(&self) -> usize {
+        let is_set = self.batch.window > 0 && !self.has_auto_window && self.reads_apart().is_none();
+        let slots = if is_set { self.batch.window } else { MAX_SLOTS };
+        4 * slots * self.full_batch() * usize::from(self.cluster.groups)
     }
 
     /// Returns the commands that the slowest resource of a known speed handles in [`MAX_QUEUE`] and a few commits. With more, a
@@ -137,6 +147,8 @@ pub(in crate::spec) fn lay(drafts: &mut [Draft]) {
 
 /// The commands in flight that a started system's closed loop begins with. Each may need a connection.
 const FIRST_SYSTEM_OUTSTANDING: usize = 128;
+/// The same for a simulation, whose probes are cheap, and for commands that conflict, of which many would hardly ever complete.
+const FIRST_PROBED_OUTSTANDING: usize = 1024;
 /// The slots in flight on one core beyond which throughput falls, with small commands and 1 MiB of L2 cache.
 const MAX_CACHED_SLOTS: usize = 2048;
 /// The most bytes of the frames that saturate one core over loopback, unless they are fewer than [`MIN_SATURATING_BATCHES`].

@@ -368,7 +368,7 @@ fn amount(written: &DeValue<'_>, units: &[Unit], key: &Key) -> Result<u64, Compl
 fn no_unit(written: &DeValue<'_>, units: &[Unit], key: &Key) -> Complaint {
     let found = described(written);
     let complaint = Complaint::new(format!("needs a unit, and {found} has none"));
-    let default = key.default.unwrap_or_default();
+    let default = key.start.or(key.default).unwrap_or_default();
     if let Kind::Duration { .. } = key.kind.plain() {
         return complaint.help(format!(
             "units are {}, as in `{} = \"{default}\"`",

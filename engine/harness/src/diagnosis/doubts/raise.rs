@@ -36,7 +36,7 @@ mod tests {
     #[test]
     fn the_gravest_warning_comes_first() {
         let config = "cluster.machine = 'kv'\ncost.command = '10ms'
-            load = { rate = 200, reads = 1, payload = '960B', keys = 'uniform:100', preload_limit = '75KB' }";
+            load = { rate = 200, reads = 1, payload = '96B', keys = 'uniform:100', preload_limit = '7KB' }";
         let record = simulate(config, &[]);
         let codes: Vec<_> = record.warnings.iter().map(PointWarning::code).collect();
         assert_eq!(codes, ["overloaded", "partly_preloaded"]);

@@ -45,7 +45,13 @@ fn leader_changed(Repetition { point, measured, .. }: &Repetition<'_>) -> Option
     }
     let is_new_leader = |event: &Event| event.at_ns >= 0 && event.is_new_leader(&measured.events);
     let has_moved = measured.groups_led.iter().any(|[start, end]| end > start);
-    (has_moved || measured.events.iter().any(is_new_leader)).then(|| "the leader changed in the measured window".into())
+    // Behind a proxy, the terms of a system show an election, but not its winner.
+    let has_elected = measured.system.as_ref().is_some_and(|report| {
+        let is_measured = |at| report.window.is_some_and(|window| at >= window.from);
+        point.is_attached() && report.elections.iter().skip(1).any(|election| is_measured(election.at))
+    });
+    (has_moved || has_elected || measured.events.iter().any(is_new_leader))
+        .then(|| "the leader changed in the measured window".into())
 }
 
 fn no_leader(Repetition { point, measured, .. }: &Repetition<'_>) -> Option<String> {

@@ -7,7 +7,7 @@ use crate::diagnosis::doubts::{Repetition, WarningKind, WarningSeverity, warning
 pub(crate) const PARTLY_PRELOADED: WarningKind = warning(
     "partly_preloaded",
     "not all keys were written before the load, so reads of the others found nothing",
-    "raise load.preload_limit, or lower load.keys",
+    "lower load.keys or load.payload, so that all keys fit into the memory for them",
 )
 .marks(WarningSeverity::Doubtful, "on a partly empty store")
 .unless_shared()
@@ -18,7 +18,8 @@ fn partly_preloaded(Repetition { point, .. }: &Repetition<'_>) -> Option<String>
     let [loaded, all] = [point.preloaded_keys(), point.load.keys.count()];
     (point.preloads() && loaded < all).then(|| {
         let [loaded, all] = [loaded, all].map(|keys| thousands(keys as f64));
-        format!("only {loaded} of {all} keys fit into load.preload_limit; raise it, or lower load.keys")
+        let or_limit = if point.load.preload_limit.is_some() { "raise it, or " } else { "" };
+        format!("only {loaded} of {all} keys fit into load.preload_limit; {or_limit}lower load.keys")
     })
 }
 
@@ -29,8 +30,8 @@ mod tests {
 
     #[test]
     fn keys_beyond_the_limit_are_named() {
-        let config = "cluster.machine = 'kv'\nload = { rate = 200, reads = 1, payload = '960B', keys = 'uniform:100' }";
-        assert!(is_raised(&PARTLY_PRELOADED, config, &["preload_limit=75KB"]));
+        let config = "cluster.machine = 'kv'\nload = { rate = 200, reads = 1, payload = '96B', keys = 'uniform:100' }";
+        assert!(is_raised(&PARTLY_PRELOADED, config, &["preload_limit=7KB"]));
         assert!(!is_raised(&PARTLY_PRELOADED, config, &["preload_limit=1MB"]));
     }
 }
