@@ -418,7 +418,9 @@ fn everything_is_on_disk(dir: &Path, printed: &Json) {
 #[ignore = "long"]
 fn the_output_has_settings_to_paste() {
     let desk = Desk::new(VIRTUAL);
-    let said = tune(&desk, &["--set", "batch.commands=2", "--set", "batch.window=1", "--set", "tune=[batch.commands]"]);
+    // Commands cost nothing here, so only the limit in flight ends the search.
+    let set = ["batch.commands=2", "batch.window=1", "in_flight_limit=4096", "tune=[batch.commands]"];
+    let said = tune(&desk, &support::set_arguments(&set));
     assert_eq!((said.code, said.err.as_str()), (Some(0), ""), "{said:?}");
     for part in ["(current)", "Pareto front", "\nRecommended  --set batch.", "Results: results/"] {
         assert!(said.out.contains(part), "no {part:?} in {}", said.out);

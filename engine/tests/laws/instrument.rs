@@ -107,6 +107,7 @@ fn ten_times_the_time_and_the_room_change_no_result() {
             continue;
         }
         let set = default.ten_times();
+        println!("seed {seed}: {set:?}");
         let generous = Ran::of(&config, &set.iter().map(String::as_str).collect::<Vec<_>>());
         let values = |place: &&str| [&default, &generous].map(|ran| ran.median(place));
         let differs = places.iter().map(values).any(|[own, other]| (own / other - 1.0).abs() > MAX_DIFFERENCE);

@@ -282,7 +282,8 @@ fn a_dead_participant_leaves_one_open_attempt_a_user() {
 
 #[test]
 fn links_on_which_no_vote_arrives_in_time_are_refused() {
-    let said = Desk::new("").run(&["run", "atomic-commit", "--set", "client_delay=70ms"]);
+    let said =
+        Desk::new("").run(&["run", "atomic-commit", "--set", "client_delay=70ms", "--set", "vote_timeout=250ms"]);
     support::desk::fails(&said, 2, &["vote_timeout", "280 ms"]);
 }
 

@@ -274,9 +274,9 @@ fn idle_keys_and_short_timeouts_are_refused_with_their_cause() {
         ("scheme=3pc cross=0 rollback=0.1", "never rolls back"),
         ("scheme=implicit serial=true", "`transactions.serial` does nothing"),
         ("scheme=notify cross=0 reconcile=1s", "does nothing with `transactions.cross` 0"),
-        ("scheme=tcc serial=true step=125ms", "every attempt would abort"),
-        ("scheme=saga step=250ms", "can take 507 ms without a fault"),
-        ("scheme=outbox relay=500ms", "`transactions.recheck` 500ms, so short"),
+        ("scheme=tcc serial=true step=125ms vote_timeout=250ms", "every attempt would abort"),
+        ("scheme=saga step=250ms recheck=500ms", "can take 507 ms without a fault"),
+        ("scheme=outbox relay=500ms recheck=500ms", "`transactions.recheck` 500ms, so short"),
         ("scheme=saga cross=0 rollback=0.1", "never rolls back"),
     ] {
         let error = parse("", set).expect_err(cause).replace("\n  ", " ");

@@ -68,14 +68,13 @@ impl Trips {
             .then_some(Self { question, round: question + sync + replication })
     }
 
-    /// Returns the times on the links and disks alone: of a question to the nearest replica, and of the slowest commit.
+    /// Returns the times on the links alone, to the nearest replica.
     pub(super) fn on_links(point: &Point) -> Self {
         let first = point.replica_nodes();
         let clients = (first..first + point.client_places()).filter(|_| point.has_links());
         let nearest =
             clients.flat_map(|client| (0..first).map(move |replica| point.round_trip(client, replica, 0))).min();
-        let round = point.commit_round_trip(&|_, _| Duration::ZERO) + point.cost.sync;
-        Self { question: nearest.unwrap_or_default(), round }
+        Self { question: nearest.unwrap_or_default(), round: nearest.unwrap_or_default() }
     }
 }
 
@@ -88,7 +87,10 @@ impl<'a> Transfer<'a> {
         // A branch that only reads is not told the outcome (XA, section 2.3.2).
         costs.records -= point.get::<u32>(&READ_ONLY);
         let mut transfer = Self { point, settings, calls, participants, costs };
-        let Timing { voted, settled, .. } = transfer.slowest();
+        // A timer must outlast the slowest commit, whereas a config is refused only by the quickest.
+        let round = point.commit_round_trip(&|_, _| Duration::ZERO) + point.cost.sync;
+        let trips = Trips::of(point).unwrap_or_else(|| Trips { round, ..Trips::on_links(point) });
+        let Timing { voted, settled, .. } = transfer.slowest_with(trips);
         if point.is_auto(&VOTE_TIMEOUT) {
             transfer.settings.vote_timeout = settings.vote_timeout.max(TIMER_MARGIN * voted);
         }
@@ -199,7 +201,10 @@ impl<'a> Transfer<'a> {
 
     /// Returns a lower bound of the slowest way without a fault: every relay takes its whole interval.
     pub(super) fn slowest(&self) -> Timing {
-        let trips = Trips::of(self.point).unwrap_or_else(|| Trips::on_links(self.point));
+        self.slowest_with(Trips::of(self.point).unwrap_or_else(|| Trips::on_links(self.point)))
+    }
+
+    fn slowest_with(&self, trips: Trips) -> Timing {
         let mut slow = *self;
         slow.calls.relay *= 2;
         let committed = slow.committed(trips);
