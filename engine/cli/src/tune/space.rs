@@ -299,14 +299,18 @@ impl Space {
         of_load.map(|(_, number)| format!("faults.{number}.factor=1")).collect()
     }
 
-    /// Returns the config with more overrides. Earlier overrides that only apply to the other kind of loop are left out.
+    /// Returns the config with more overrides. Earlier overrides that only apply to the other kind of loop, or to a window that
+    /// may grow, are left out.
     fn with(&self, more: impl Iterator<Item = String>) -> Result<Spec, SpecError> {
         let more: Vec<String> = more.collect();
         let closed = more.iter().any(|set| set == "load.arrival=closed");
         let open = !closed && more.iter().any(|set| set.starts_with("load.arrival="));
+        let is_fixed = more.iter().any(|set| set.starts_with("run.duration="));
         let idle = |set: &&String| {
             let name = name_of(set);
-            closed && ["in_flight_limit", "rate"].contains(&name) || open && name == "outstanding"
+            closed && ["in_flight_limit", "rate"].contains(&name)
+                || open && name == "outstanding"
+                || is_fixed && ["budget", "precision"].contains(&name)
         };
         let sets: Vec<String> = self.overrides.iter().filter(|set| !idle(set)).chain(&more).cloned().collect();
         Spec::parse(&self.text, &self.file, &sets)
