@@ -17,7 +17,7 @@ for name; do
     # The point ends on responses, so a slow machine only delays it.
     "$program" run system-failover --system "$description" --check --quiet --out "$out/$name" --set repetitions=1 \
         --set rate=50 --set reads=0.3 --set keys=uniform:200 --set duration=5m --set until_answered=100 --set faults.for=100ms
-    if grep -qE '"(unreplicated|unsynced|serial_server|limit_reached):' "$out/$name"/*/points.jsonl ||
+    if grep -qE '"(unreplicated|unsynced|serial_server|not_settled):' "$out/$name"/*/points.jsonl ||
         ! grep -qE '"leader_ns":[0-9]' "$out/$name"/*/points.jsonl; then
         echo "error: $name failed its trial, or elected no new leader" >&2
         exit 1

@@ -47,7 +47,7 @@ fn defaults_are_the_documented_ones() {
     assert_eq!((&transport.congestion, transport.gather_threshold), (&built_in.congestion, built_in.gather_threshold));
     assert_eq!(transport.zero_copy_threshold, None);
     let run = spec.run();
-    assert_eq!((run.warmup.as_secs(), run.duration.as_secs(), run.repetitions, run.seed), (1, 5, 1, 1));
+    assert_eq!((run.warmup.as_millis(), run.duration.as_secs(), run.repetitions, run.seed), (200, 1, 10, 1));
     assert_eq!(spec.varied(), [""; 0]);
 }
 

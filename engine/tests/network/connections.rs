@@ -70,6 +70,7 @@ fn a_window_is_long_enough_for_a_far_link() {
                 "outstanding=1024",
                 "warmup=auto",
                 "duration=auto",
+                "precision=1%",
                 delay,
             ],
         );
