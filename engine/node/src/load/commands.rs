@@ -35,6 +35,7 @@ pub enum Mix {
 
 /// A seeded stream of commands. A clone continues with the same commands as the original.
 #[derive(Clone, Debug)]
+#[expect(clippy::struct_excessive_bools, reason = "each is a property of its own")]
 pub struct CommandStream {
     mix: Mix,
     zipf: Option<Zipf>,

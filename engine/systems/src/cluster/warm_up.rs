@@ -273,7 +273,7 @@ const STEPS: u32 = 60;
 const MIN_STEPS: usize = 4;
 /// The share of a rate that counts as reaching it.
 const MIN_SHARE: f64 = 0.9;
-/// The calls after which HotSpot compiles a method with all optimisations (`Tier4CompileThreshold`).
+/// The calls after which Java's JIT compiles a method with all optimisations (`Tier4CompileThreshold`).
 const MAX_INTERPRETED_REQUESTS: u64 = 15_000;
 /// The share of the last rate that a system without a JIT compiler has from the start.
 const MIN_LEVEL_SHARE: f64 = 0.75;

@@ -37,6 +37,8 @@ impl Need {
     }
 }
 
+type Rule<T> = fn(&Goal, &Attempt<T>) -> Option<Need>;
+
 /// Returns the first reason to measure a point for longer.
 pub(super) fn need<T: AsRef<Measured>>(spec: &Spec, goal: &Goal, attempt: &Attempt<T>) -> Option<Need> {
     let Instrument { point, run, .. } = &attempt.instrument;
@@ -50,10 +52,12 @@ pub(super) fn need<T: AsRef<Measured>>(spec: &Spec, goal: &Goal, attempt: &Attem
     if of_start.is_some() || !point.is_auto(&DURATION) {
         return of_start.or_else(|| of_latency(goal, attempt));
     }
-    of_latency(goal, attempt).or_else(|| match attempt.record.is_behind() {
-        true => of_backlog(goal, attempt),
-        false => of_snapshots(goal, attempt).or_else(|| of_samples(goal, attempt)).or_else(|| of_spread(goal, attempt)),
-    })
+    let rules: &[Rule<T>] = if attempt.record.is_behind() {
+        &[of_latency, of_backlog]
+    } else {
+        &[of_latency, of_snapshots, of_samples, of_spread]
+    };
+    rules.iter().find_map(|rule| rule(goal, attempt))
 }
 
 /// Returns the mean response time of a closed loop; `None` if nothing was answered.
