@@ -293,6 +293,6 @@ mod tests {
             relief_of_clients(&Space::new(&config, "x.toml", &[], Goal::MaxThroughput, None).expect("a space"))
         };
         assert!(relief("mem").contains("cluster.pin"));
-        assert!(relief("sim").contains("load.clients") && !relief("sim").contains("pin"));
+        assert!(relief("sim").contains("faster cores") && !relief("sim").contains("pin"));
     }
 }

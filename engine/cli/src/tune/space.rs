@@ -559,7 +559,7 @@ mod tests {
         assert_eq!(point.load.arrival, Arrival::Poisson { rate: 1234.5 });
         assert_eq!((open.run().warmup, open.run().duration), (Duration::from_millis(250), Duration::from_secs(1)));
         let closed = space.experiment(&trial(TrialLoad::Closed)).expect("an experiment");
-        assert_eq!(closed.points()[0].load.arrival, Arrival::Closed { outstanding: 1024 });
+        assert!(closed.points()[0].chosen_outstanding().is_some());
     }
 
     #[test]

@@ -100,11 +100,13 @@ mod tests {
 
     #[test]
     fn a_budget_needs_auto_unless_an_override_sets_a_number() {
-        let error = parse("run = { repetitions = 4, budget = '5s' }", &[]).expect_err("it has no effect");
+        let error =
+            parse("run = { repetitions = 4, duration = '1s', budget = '5s' }", &[]).expect_err("it has no effect");
         assert!(error.contains("`run.budget` does nothing with `run.repetitions` 4"), "{error}");
-        let spec = parse("run = { repetitions = 'auto', budget = '5s' }", &["repetitions=3"]).expect("valid");
+        let spec =
+            parse("run = { repetitions = 'auto', duration = '1s', budget = '5s' }", &["repetitions=3"]).expect("valid");
         assert_eq!((spec.run().repetitions, spec.stopping_rule()), (3, None));
-        assert_eq!(spec.changes(), ["[run] repetitions=3"]);
+        assert_eq!(spec.changes(), ["[run] duration=1s repetitions=3"]);
     }
 
     #[test]

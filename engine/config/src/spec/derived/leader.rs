@@ -305,7 +305,7 @@ mod tests {
         let close = notes(&["network.delay=80ms"]).remove(0);
         assert!(close.contains("close to the round trip of 160ms") && close.contains("\"320ms\""), "{close}");
         assert_eq!(notes(&["jitter=40ms"]).len(), 1);
-        let resent = notes(&["client_delay=450ms", "network.delay=50ms"]).remove(0);
+        let resent = notes(&["client_delay=450ms", "network.delay=50ms", "resend=1s"]).remove(0);
         assert!(resent.contains("which takes 1s") && resent.contains("\"2s\""), "{resent}");
     }
 }

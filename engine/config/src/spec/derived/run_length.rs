@@ -131,7 +131,8 @@ mod tests {
     use crate::spec::Spec;
 
     fn spec(settings: &str) -> Spec {
-        let spec = Spec::parse(&format!("name = 'x'\n{settings}"), "x.toml", &[]).unwrap_or_else(|it| panic!("{it}"));
+        let spec = Spec::parse(&format!("name = 'x'\ncluster.election_timeout = '10s'\n{settings}"), "x.toml", &[])
+            .unwrap_or_else(|it| panic!("{it}"));
         let stored = Spec::from_resolved(&spec.resolved(), "manifest.json").expect("it reads back");
         assert_eq!(stored.run(), spec.run(), "a resumed run is as long");
         spec
