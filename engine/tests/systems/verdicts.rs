@@ -119,7 +119,7 @@ fn the_slow_start_is_not_measured(store: &Store) {
 }
 
 fn slow_writes_are_no_overload(store: &Store) {
-    let line = store.passes(&["system-gate"]);
+    let line = store.passes(&["system-gate", "--set", "outstanding=128"]);
     // Little's law, with 128 commands in flight.
     let in_flight = number(&line, "/completed_per_s") * number(&line, "/response_ns/p50") / 1e9;
     assert!((96.0..160.0).contains(&in_flight) && number(&line, "/response_ns/p50") >= 2.5e9, "{line}");
