@@ -116,7 +116,7 @@ impl Case {
             let listed = VALUES.iter().find(|(listed, ..)| *listed == name);
             if prng.below(100) < listed.map_or(USUAL_PERCENT, |&(_, percent, _)| percent)
                 && let Some(value) = listed.map(|(.., values)| pick(prng, values).into()).or_else(|| by_type(key, prng))
-                && key.default != Some(value.trim_matches('\''))
+                && key.start.or(key.default) != Some(value.trim_matches('\''))
             {
                 case.try_add(&name, &value);
             }
@@ -181,6 +181,10 @@ impl Case {
         for (key, value) in settings.filter(|&(key, _)| key != of_other_loop).chain([load]) {
             writeln!(config, "{key} = {value}").expect("a string grows");
         }
+        // The laws compare protocols under one load.
+        if rate.is_none() && !self.has("load.outstanding") {
+            config += "load.outstanding = 1024\n";
+        }
         config
     }
 
@@ -226,7 +230,7 @@ impl Case {
 
 /// Draws a value of the key's type, near its default. Names, paths and other text need a row in [`VALUES`].
 fn by_type(key: &Key, prng: &mut Prng) -> Option<String> {
-    let near = scaled(key.default?, pick(prng, &[0.5, 2.0, 4.0]));
+    let near = scaled(key.start.or(key.default)?, pick(prng, &[0.5, 2.0, 4.0]));
     Some(match key.values().plain() {
         Kind::Choice(choices) => format!("'{}'", pick(prng, choices).name),
         Kind::Switch => (key.default != Some("true")).to_string(),
