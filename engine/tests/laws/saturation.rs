@@ -143,3 +143,14 @@ fn reads_that_fill_a_clients_nic_do_not_starve_its_writes() {
         load = { rate = 2500, reads = 0.5, payload = '8KiB', keys = 'uniform:200' }";
     SimulatedRun::of_protocols(lines, &["warmup=1s", "duration=10s"]).has("/completed_per_s", 1050.0..1530.0);
 }
+
+#[test]
+#[ignore = "long unless optimised"]
+fn the_downtime_of_an_overloaded_cluster_with_reads_does_not_follow_the_in_flight_limit() {
+    let lines = "cluster.groups = 8\ncluster.machine = 'kv'\nnetwork.nic = '100Mbit'\nreads.mode = 'stale'
+        load = { rate = 27000, clients = 2, reads = 0.5, payload = '1KiB', keys = 'uniform:200' }
+        faults = [{ at = '4s', kind = 'power-off', for = '1s' }]";
+    // By then, ten times the limit holds a backlog of 3 s.
+    let ran = SimulatedRun::of_protocols(lines, &["warmup=1s", "duration=9s", "in_flight_limit=655360"]);
+    ran.has("/faults/0/gap_ns", 0.3e9..2.5e9);
+}

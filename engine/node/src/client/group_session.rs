@@ -27,6 +27,7 @@ use crate::replica::trace::digest;
 use crate::settings::OperationKind;
 
 mod bursts;
+mod held;
 mod inquiries;
 mod kinds;
 mod planned;
@@ -59,6 +60,8 @@ pub struct GroupSession {
     pub(super) flights: InFlightBatches,
     /// `None` if every batch leaves at once.
     pub(super) send_window: Option<Box<SendWindow>>,
+    /// The windows for reads beside the log, by replica; empty if all reads leave at once.
+    pub(super) read_windows: Vec<SendWindow>,
     retries: Retries,
     /// The wait that the cluster's present delays explain: twice the last one, or twice the last time-out.
     backoff_ns: u64,
@@ -116,6 +119,7 @@ impl GroupSession {
             answered: false,
             flights: InFlightBatches::default(),
             send_window: None,
+            read_windows: Vec::new(),
             retries: Retries::default(),
             backoff_ns: 0,
             progress: None,
@@ -304,7 +308,6 @@ impl GroupSession {
         shared.in_flight += commands as usize - open;
         let retry_at = now + self.patience_ns(shared);
         let sequence = self.flights.next_sequence();
-        let is_held = self.send_window.as_mut().is_some_and(|window| !reads && window.holds(sequence, body.len()));
         shared.probe_by(now + PROBE_PAUSE_NS);
         if let Some(trace) = &mut self.trace {
             let (answered_ns, told, overlapping) = (Asked::UNANSWERED, 0, 0);
@@ -315,6 +318,11 @@ impl GroupSession {
             true if shared.options.anywhere => self.route.nearest_reader(),
             false if commands > 0 => self.route.entry(now, shared.patience_ns()),
             _ => self.route.target,
+        };
+        let is_held = if reads {
+            self.holds_reads(to, sequence, shared.bytes_of_reads(body.len(), commands))
+        } else {
+            self.send_window.as_mut().is_some_and(|window| window.holds(sequence, body.len()))
         };
         if !is_held {
             self.retries.add(retry_at, sequence);
@@ -333,24 +341,6 @@ impl GroupSession {
             self.spaced_from = now;
             self.due_since = now;
         }
-    }
-
-    /// Sends the batches for which responses have made room in the send window.
-    #[inline]
-    pub(super) fn send_held(&mut self, now: Nanos, shared: &mut Shared) {
-        let Some(mut window) = self.send_window.take() else { return };
-        window.release(|sequence| self.flights.get_mut(sequence).is_none_or(|flight| flight.answered));
-        while let Some(sequence) = window.take_held() {
-            let retry_at = now + self.patience_ns(shared);
-            let to = self.route.entry(now, shared.patience_ns());
-            let Some(flight) = self.flights.get_mut(sequence) else { continue };
-            (flight.is_held, flight.to, flight.retry_at) = (false, to, retry_at);
-            window.on_sent(sequence, flight.body.len());
-            self.retries.add(retry_at, sequence);
-            shared.retry_by(retry_at);
-            self.transmit(to, self.flights.body(sequence).into_owned(), false, shared);
-        }
-        self.send_window = Some(window);
     }
 
     #[inline(always)]

@@ -174,6 +174,12 @@ impl Client {
         self.sessions.iter_mut().for_each(|session| session.send_window = Some(Box::new(SendWindow::new(max_bytes))));
     }
 
+    /// Does the same for the reads of a group that one replica serves without the log. The values that they return count too.
+    pub fn limit_unanswered_reads(&mut self, max_bytes: usize) {
+        let windows = vec![SendWindow::new(max_bytes); self.shared.options.replicas];
+        self.sessions.iter_mut().for_each(|session| session.read_windows.clone_from(&windows));
+    }
+
     /// Sends the load to the replica `home` as long as it answers, for clusters without a leader. Further groups use the
     /// replicas after it, in turn.
     #[must_use]

@@ -109,6 +109,11 @@ impl Shared {
         }
     }
 
+    /// Returns the bytes of a batch of reads, with those of the values that it returns.
+    pub(super) fn bytes_of_reads(&self, body_bytes: usize, commands: u32) -> usize {
+        body_bytes + commands as usize * self.read_bytes
+    }
+
     /// Notes a turn with responses, after which a closed loop waits for its last round a little longer. That round may take longer
     /// than any fixed limit, although no command has failed.
     #[inline]

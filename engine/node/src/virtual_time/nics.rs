@@ -90,7 +90,11 @@ pub(super) fn burst_bytes(to_frame_end: u64, bytes_per_s: usize) -> u64 {
 /// Returns the time that a NIC of `bytes_per_s` takes for so many bytes, with the headers of their packets.
 pub fn nic_ns(bytes: u64, bytes_per_s: usize) -> u64 {
     let on_wire = bytes + bytes.div_ceil(PACKET_BYTES) * OVERHEAD_BYTES;
-    (u128::from(on_wire) * 1_000_000_000).div_ceil(bytes_per_s as u128) as u64
+    // A division of 128 bits is a call, and only gigabytes need it.
+    match on_wire.checked_mul(1_000_000_000) {
+        Some(scaled) => scaled.div_ceil(bytes_per_s as u64),
+        None => (u128::from(on_wire) * 1_000_000_000).div_ceil(bytes_per_s as u128) as u64,
+    }
 }
 
 /// The indices of a NIC's two ports.

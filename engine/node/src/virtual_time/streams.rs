@@ -37,6 +37,8 @@ pub struct Streams<T> {
 
 #[derive(Debug)]
 struct Stream<T> {
+    /// The sender and the receiver.
+    ends: (usize, usize),
     /// The index of the link that this stream uses.
     link_owner: usize,
     sender: Sender,
@@ -76,6 +78,7 @@ impl<T> Streams<T> {
     pub fn new(nodes: usize, links: impl Iterator<Item = (LinkState, u64)>, mtu: usize) -> Self {
         let (links, round_trips): (Vec<_>, Vec<_>) = links.unzip();
         let stream = |(link_owner, &round_trip_ns)| Stream {
+            ends: (link_owner / nodes, link_owner % nodes),
             link_owner,
             sender: Sender::new(round_trip_ns),
             items: VecDeque::new(),
@@ -143,9 +146,9 @@ impl<T> Streams<T> {
     /// Handles the next event, and passes the items that arrive with it to `deliver`.
     pub fn step(&mut self, deliver: impl FnMut(T)) {
         let Some((now, (index, event))) = self.queue.pop() else { return };
-        let (from, to) = self.ends(index);
-        let [sending_nic, receiving_nic] = [from, to].map(|node| self.nic_owners[node]);
         let stream = &mut self.all[index];
+        let (from, to) = stream.ends;
+        let (sending_nic, receiving_nic) = (self.nic_owners[from], self.nic_owners[to]);
         match event {
             StreamEvent::Write => {
                 // A write may have been discarded.
@@ -217,7 +220,7 @@ impl<T> Streams<T> {
 
     /// Sends the packets that a stream's window and its NIC allow, and sets its timer.
     fn transmit(&mut self, now: Nanos, index: usize) {
-        let nic = self.nic_owners[self.ends(index).0];
+        let nic = self.nic_owners[self.all[index].ends.0];
         if let Some(ports) = self.ports.get_mut(nic) {
             ports[SENDING].wake(index);
             self.send_through_nic(now, nic);
@@ -279,12 +282,10 @@ impl<T> Streams<T> {
         }
     }
 
-    /// Returns the sender and the receiver of a stream.
-    fn ends(&self, index: usize) -> (usize, usize) {
-        (index / self.nodes % self.nodes, index % self.nodes)
-    }
-
     fn set_timer(&mut self, now: Nanos, index: usize) {
+        if self.is_steady {
+            return;
+        }
         let stream = &mut self.all[index];
         let deadline = stream.sender.deadline().max(now);
         if deadline < stream.timer_at {
@@ -304,8 +305,11 @@ impl<T> Stream<T> {
         while let Some(end) = self.early.remove(&self.received) {
             self.received = end;
         }
-        let whole = self.items.partition_point(|&(end, _)| end <= self.received);
-        self.items.drain(..whole).for_each(|(_, item)| deliver(item));
+        while self.items.front().is_some_and(|&(end, _)| end <= self.received)
+            && let Some((_, item)) = self.items.pop_front()
+        {
+            deliver(item);
+        }
     }
 }
 

@@ -31,19 +31,26 @@ impl Point {
     fn pipeline_bytes(&self) -> Option<usize> {
         let bytes_per_s = self.replicated_bytes_per_s()?;
         let hops = self.hops(0, self.first_leader(0)?).iter().map(|hop| hop.relays.len() + 1).max().unwrap_or(1);
-        let groups_led = usize::from(self.cluster.groups).div_ceil(self.cluster.replicas);
-        let queue = (MAX_QUEUE / groups_led as u32).max(MIN_QUEUE);
-        let time = 2 * self.slowest_commit(hops as u32, bytes_per_s) + queue;
+        let time = 2 * self.slowest_commit(hops as u32, bytes_per_s) + self.queue_per_group();
         let slot_bytes = Head::BYTES + Batch::HEADER_BYTES + self.full_batch() * self.command_bytes();
         Some(((bytes_per_s * time.as_secs_f64()) as usize).max(2 * hops * slot_bytes))
     }
 
-    /// Returns the most bytes that a client has unanswered in one group. Together, the clients fill the
-    /// pipeline twice. A leader that sheds load must see all of it, and so must one whose clients give up. Reads beside the log
-    /// are never held back, so their responses would crowd out those of writes.
+    fn queue_per_group(&self) -> Duration {
+        let groups_led = usize::from(self.cluster.groups).div_ceil(self.cluster.replicas);
+        (MAX_QUEUE / groups_led as u32).max(MIN_QUEUE)
+    }
+
+    /// Returns whether a backlog may wait at the clients. A leader that sheds load must see all of it, and so must one whose clients
+    /// give up.
+    fn may_hold_batches(&self) -> bool {
+        !self.limits_load() && self.load.timeout.is_none() && !self.has_transactions()
+    }
+
+    /// Returns the most bytes of writes that a client has unanswered in one group. Together, the clients fill the pipeline twice.
     pub fn client_window_bytes(&self) -> Option<usize> {
-        if self.limits_load() || self.load.timeout.is_some() || self.has_transactions() || self.reads_apart().is_some()
-        {
+        // Responses to writes wait behind those to reads, so a limit on writes alone would starve them.
+        if !self.may_hold_batches() || self.reads_apart().is_some() && self.read_window_bytes().is_none() {
             return None;
         }
         // A request may be forwarded, and so may its response. At the leader it may linger.
@@ -52,6 +59,20 @@ impl Point {
         let request_bytes = (Batch::HEADER_BYTES + self.command_bytes()) as f64;
         let growth = if self.batches_at_leader() { 1.0 + Head::BYTES as f64 / request_bytes } else { 1.0 };
         Some((2.0 * growth * (self.pipeline_bytes()? as f64 + on_the_way)) as usize / self.load.clients)
+    }
+
+    /// Returns the same for the reads that one replica serves beside the log, with their values. A read may wait for a commit.
+    pub fn read_window_bytes(&self) -> Option<usize> {
+        if !self.may_hold_batches() || self.reads_apart().is_none() {
+            return None;
+        }
+        let time = 2 * (self.slowest_commit(1, self.replicated_bytes_per_s()?) + 2 * self.longest_way());
+        let queue = self.queue_per_group() / self.load.clients as u32;
+        let replicas = self.replica_nodes();
+        let to_clients = self.pairs().filter(|&(from, to)| from < replicas && to >= replicas);
+        let speeds = to_clients.map(|(from, to)| self.way(from, to).bandwidth.into_iter().chain(self.nic()).min());
+        let fastest = speeds.collect::<Option<Vec<usize>>>()?.into_iter().max()?;
+        Some((fastest as f64 * (time + queue).as_secs_f64()) as usize)
     }
 
     /// Returns the most that one group can replicate; `None` if the config states no speed.

@@ -38,6 +38,9 @@ pub(crate) fn client(point: &Point, id: NodeId, seed: u64, record: RecordOptions
     if let Some(max_bytes) = point.client_window_bytes() {
         client.limit_unanswered_bytes(max_bytes);
     }
+    if let Some(max_bytes) = point.read_window_bytes() {
+        client.limit_unanswered_reads(max_bytes);
+    }
     keep_records(record, &mut client);
     tell_distances(point, id, &mut client);
 

@@ -443,13 +443,16 @@ impl GroupSession {
     ///
     /// A leader gets only the oldest open batch again, as in TCP (RFC 6298, section 5.4). A leader that lacks them
     /// says so when it is probed, and copies would only add to the load of a slow one. An entry gets none again while it echoes.
-    /// With evidence, the same holds for a home, and a read times out only at a replica that has it and does not serve it.
+    ///
+    /// With evidence, probes alone decide about batches for a leader. A home gets only the oldest batch again, and another read times
+    /// out only at a replica that has it and does not serve it.
     fn take_timed_out(&mut self, now: Nanos, pause: u64, shared: &Shared) -> Vec<u64> {
         let is_probed = self.probes_known_leader(shared);
         let oldest = self.flights.unanswered().find(|(_, flight)| !flight.reads).map(|(sequence, _)| sequence);
         let has_home = self.route.home.is_some();
         let first =
             self.flights.unanswered().find(|(_, it)| it.needs_leader(shared.options.anywhere)).map(|(first, _)| first);
+        let probes_decide = shared.resends_on_evidence && !has_home && matches!(shared.stage, Stage::Loading { .. });
         let mut timed_out = Vec::new();
         while let Some((at, sequence)) = self.retries.take_due(now) {
             let Some(flight) = self.flights.get_mut(sequence) else { continue };
@@ -462,7 +465,9 @@ impl GroupSession {
             let is_at_entry = is_probed && !flight.reads && !flight.refused && self.route.forwards(flight.to);
             let is_inquired = shared.resends_on_evidence && !flight.refused && Some(sequence) != first;
             let is_held_up = flight.reads && self.holders.contains(flight.to);
-            let is_watched = is_at_entry
+            let awaits_leader = flight.needs_leader(shared.options.anywhere) && (!flight.refused || self.is_leaderless);
+            let is_watched = probes_decide && awaits_leader
+                || is_at_entry
                 || is_at_leader && Some(sequence) != oldest
                 || is_inquired && (has_home || flight.reads) && !is_held_up;
             let waits_from = if is_watched { Some(now) } else { in_line.map(|(_, at)| at) };
