@@ -42,7 +42,7 @@ impl Ran {
     }
 
     /// Returns ten times the time and the room that the run has chosen.
-    fn ten_times(&self) -> Vec<String> {
+    fn ten_times(&self, config: &str) -> Vec<String> {
         let line = &self.lines()[0];
         let longest = |place| self.lines().iter().map(|line| number(line, place)).fold(0.0, f64::max);
         let mut set = vec![
@@ -53,7 +53,22 @@ impl Ran {
         for key in ["outstanding", "in_flight_limit"] {
             set.extend(line["chosen"][key].as_u64().map(|value| format!("{key}={}", (10 * value).min(1 << 20))));
         }
+        let spec =
+            Spec::parse(&format!("name = 'x'\ncluster.transport = 'sim'\n{config}"), "x.toml", &[]).expect("valid");
+        set.push(format!("resend={}ms", 10 * spec.points()[0].load.resend.as_millis()));
         set
+    }
+
+    /// Runs the config again with ten times the time and the room. Describes the difference in these results, or in the verdict.
+    fn difference(&self, config: &str, places: &[&str]) -> Option<String> {
+        // Each of the two runs is within `run.precision`.
+        const MAX_DIFFERENCE: f64 = 0.1;
+        let set = self.ten_times(config);
+        let generous = Self::of(config, &set.iter().map(String::as_str).collect::<Vec<_>>());
+        let values: Vec<_> = places.iter().map(|place| [self, &generous].map(|ran| ran.median(place))).collect();
+        let differs = values.iter().any(|[own, other]| (own / other - 1.0).abs() > MAX_DIFFERENCE);
+        (differs || self.code != generous.code)
+            .then(|| format!("{config}{set:?}: {values:?}, exit codes {} and {}", self.code, generous.code))
     }
 }
 
@@ -81,14 +96,16 @@ fn draw(seed: u64) -> (String, &'static [&'static str]) {
         1 => {
             let limit = pick(prng, &["1s", "5s"]);
             let fault = "faults = [{ at = '1s', kind = 'kill', for = 'auto' }]";
-            (format!("load.rate = {rate}\nquestion.slo = 'downtime<{limit}'\n{fault}"), &[])
+            (format!("load.rate = {rate}\nquestion.slo = 'downtime<{limit}'\n{fault}"), &["/faults/0/gap_ns"])
         }
         _ => {
             let limit = pick(prng, &["10ms", "50ms", "300ms"]);
             (format!("load.rate = {rate}\nquestion.slo = 'p99<{limit}'"), &["/response_ns/p50", "/response_ns/p99"])
         }
     };
-    let _ = writeln!(config, "{question}");
+    let reads =
+        pick(prng, &["", "load.reads = 0.5\nreads.mode = 'stale'\n", "load.reads = 0.5\nreads.mode = 'index'\n"]);
+    let _ = writeln!(config, "{reads}{question}");
     (config, places)
 }
 
@@ -96,8 +113,6 @@ fn draw(seed: u64) -> (String, &'static [&'static str]) {
 #[ignore = "long"]
 fn ten_times_the_time_and_the_room_change_no_result() {
     const SEEDS: u64 = 20;
-    // Each of the two runs is within `run.precision`.
-    const MAX_DIFFERENCE: f64 = 0.1;
     let (mut undecided, mut broken) = (0, Vec::new());
     for seed in 0..SEEDS {
         let (config, places) = draw(seed);
@@ -106,15 +121,7 @@ fn ten_times_the_time_and_the_room_change_no_result() {
             undecided += 1;
             continue;
         }
-        let set = default.ten_times();
-        println!("seed {seed}: {set:?}");
-        let generous = Ran::of(&config, &set.iter().map(String::as_str).collect::<Vec<_>>());
-        let values = |place: &&str| [&default, &generous].map(|ran| ran.median(place));
-        let differs = places.iter().map(values).any(|[own, other]| (own / other - 1.0).abs() > MAX_DIFFERENCE);
-        if differs || default.code != generous.code {
-            let values: Vec<_> = places.iter().map(values).collect();
-            broken.push(format!("{config}{set:?}: {values:?}, exit codes {} and {}", default.code, generous.code));
-        }
+        broken.extend(default.difference(&config, places));
     }
     assert!(broken.is_empty(), "{}", broken.join("\n\n"));
     assert!(10 * undecided <= SEEDS, "{undecided} of {SEEDS} are undecided");
@@ -142,6 +149,13 @@ fn a_window_waits_for_snapshots_and_a_small_budget_leaves_the_slo_undecided() {
     assert!(ran.code == 4 && ran.median("/response_ns/p99") > 500e6, "{}", ran.document["answer"]);
     let hurried = Ran::of(SNAPSHOTS, &["budget=50ms"]);
     assert!(hurried.code == i32::from(UNDECIDED) && hurried.is_undecided(), "{}", hurried.document["answer"]);
+}
+
+#[test]
+#[ignore = "long unless optimised"]
+fn the_law_finds_a_window_that_ends_before_the_first_snapshot() {
+    let fixed = Ran::of(SNAPSHOTS, &["warmup=1s", "duration=5s"]);
+    assert!(fixed.code == 0 && fixed.difference(SNAPSHOTS, &["/response_ns/p99"]).is_some());
 }
 
 #[test]

@@ -16,8 +16,6 @@ const DECADE: i32 = 20;
 pub(super) const DOUBLE: i32 = 6;
 /// Steps from a highest sustained step to a rate 1.4 times as high, which overloads a cluster although windows vary by a fifth.
 pub(super) const SATURATING: i32 = 3;
-/// Usual number of rates of a curve.
-pub(super) const USUAL_RATES: u32 = 10;
 /// Distance of the steps that all curves share.
 const GRID: i32 = 4;
 /// From one command in ten seconds to the most that `load.rate` takes.

@@ -110,6 +110,7 @@ fn begin<'a>(
         watch,
         began: Instant::now(),
         to_prove: Vec::new(),
+        has_slo: false,
         shared_clusters: None,
     })
 }

@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 
 use quorumbench_analysis::limits::{Limit, Limits};
 use quorumbench_config::sorting::SharedSort;
-use quorumbench_config::spec::{Placement, Point, Run, Spec, StoppingRule, duration_text};
+use quorumbench_config::spec::{Placement, Point, Run, Spec, StoppingRule, USUAL_RATES, duration_text};
 use quorumbench_config::text::terminal::{fill, visible, wrap};
 use quorumbench_config::text::{joined, share_text};
 use quorumbench_harness::cluster::CpuLayout;
@@ -14,7 +14,6 @@ use quorumbench_systems::described_commands;
 use serde_json::{Map, Value as Json};
 
 use super::commands::runner_of;
-use super::ladder::USUAL_RATES;
 use super::order::{first_rounds, lasts};
 use super::rate_search;
 

@@ -134,6 +134,7 @@ impl StoppedRun {
             watch,
             began: Instant::now(),
             to_prove: Vec::new(),
+            has_slo: false,
             shared_clusters: None,
         })
     }

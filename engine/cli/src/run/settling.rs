@@ -57,10 +57,14 @@ pub(super) fn settle<T: AsRef<Measured>>(
     if point.is_auto(&DURATION) {
         point.max_overtime = goal.max_overtime;
     }
-    let has_open_load = point.is_virtual() && point.is_auto(&OUTSTANDING);
+    let is_closed = !point.load.arrival.is_open();
+    let needs_probes = point.is_virtual() && is_closed && (point.is_auto(&OUTSTANDING) || time::may_shorten(point));
     let mut settling = Settling { spec, goal, measure, spent: Duration::ZERO, lacks_room: false };
-    if has_open_load {
+    if needs_probes {
         instrument = settling.probe_room(instrument)?;
+    } else if let Some(rate) = point.load.arrival.rate().filter(|_| !goal.needs_blocks()) {
+        let latency = point.commit_round_trip(&|_, _| Duration::ZERO) + point.cost.sync;
+        instrument.run = time::shortened(goal, point, instrument.run, rate, latency);
     }
     let mut attempt = settling.attempt(instrument)?;
     loop {

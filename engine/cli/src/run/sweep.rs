@@ -51,6 +51,8 @@ pub(super) struct Sweep<'a> {
     pub(super) began: Instant,
     /// The limits for which points get more trials.
     pub(super) to_prove: Vec<Limit>,
+    /// True if the run itself gives the verdict on these limits, and not a search.
+    pub(super) has_slo: bool,
     /// Set while the probes and points of a searched curve may share the cluster of a started system.
     pub(super) shared_clusters: Option<SharedClusters>,
 }
@@ -100,6 +102,7 @@ impl Sweep<'_> {
         interrupted: &AtomicBool,
         observer: &mut dyn Observer,
     ) -> Finished {
+        self.has_slo = limits.is_some();
         self.to_prove.extend(limits.iter().flat_map(|limits| limits.limits()));
         if let Err(error) = self.measure_all(limits, interrupted, observer) {
             self.finished.failure = Some(error);
@@ -340,7 +343,8 @@ impl Sweep<'_> {
     }
 
     fn thresholds(&self) -> Vec<Threshold> {
-        self.to_prove.iter().map(|limit| Threshold { metric: limit.metric, value: limit.value }).collect()
+        let threshold = |limit: &Limit| Threshold { metric: limit.metric, value: self.has_slo.then_some(limit.value) };
+        self.to_prove.iter().map(threshold).collect()
     }
 
     fn points(&self) -> Vec<Point> {

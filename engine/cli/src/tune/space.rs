@@ -266,9 +266,15 @@ impl Space {
             }
         } else if trial.seconds > 0.0 {
             let length = |seconds: f64| duration_text(Duration::from_nanos((seconds * 1e9) as u64));
+            let seconds = match trial.load {
+                TrialLoad::Open { rate } if self.point().is_auto(&DURATION) && self.point().is_virtual() => {
+                    trial.seconds.min((SCREENING_COMMANDS / rate).max(MIN_SCREENING_S))
+                }
+                _ => trial.seconds,
+            };
             // The warm-up gets shorter in the same proportion as the run.
-            let warmup = run.warmup.as_secs_f64() * trial.seconds / run.duration.as_secs_f64();
-            sets.extend([format!("run.duration={}", length(trial.seconds)), format!("run.warmup={}", length(warmup))]);
+            let warmup = run.warmup.as_secs_f64() * seconds / run.duration.as_secs_f64();
+            sets.extend([format!("run.duration={}", length(seconds)), format!("run.warmup={}", length(warmup))]);
         }
         self.with(sets.into_iter())
     }
@@ -476,6 +482,10 @@ fn own_rate(spec: &Spec, goal: Goal) -> Result<Option<f64>, String> {
         format!("the goal {goal} needs one rate of an open loop: give it by --set arrival=poisson --set rate=RATE")
     })
 }
+
+/// The commands, and the least seconds, after which a short simulation can rank candidates.
+const SCREENING_COMMANDS: f64 = 25_000.0;
+const MIN_SCREENING_S: f64 = 0.3;
 
 #[cfg(test)]
 mod tests {

@@ -64,7 +64,7 @@ use std::path::Path;
 pub use checks::caps::Cap;
 use checks::ignored::Ignored;
 pub use checks::names::{check_name, check_protocol_name};
-pub use derived::auto_rate::{CurveRates, curve_id, sets_auto_load, without_auto_load};
+pub use derived::auto_rate::{CurveRates, USUAL_RATES, curve_id, sets_auto_load, without_auto_load};
 pub use derived::auto_repetitions::{StoppingRule, is_of_repetitions, without_repetitions};
 pub use derived::congestion::quic_congestion_name;
 pub use derived::estimate::protocols_with_trials;
@@ -191,9 +191,9 @@ impl Spec {
         }
     }
 
-    /// Returns each point's share of `run.budget`. A curve whose rates are still to be found counts as `rates` points.
-    pub fn budget_per_point(&self, rates: u32) -> std::time::Duration {
-        let points: u32 = self.points.iter().map(|point| if point.has_auto_rate() { rates } else { 1 }).sum();
+    /// Returns each point's share of `run.budget`. A curve whose rates are still to be found counts as [`USUAL_RATES`] points.
+    pub fn budget_per_point(&self) -> std::time::Duration {
+        let points: u32 = self.points.iter().map(|point| if point.has_auto_rate() { USUAL_RATES } else { 1 }).sum();
         self.settling_rule().budget / points.max(1)
     }
 

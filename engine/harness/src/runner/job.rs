@@ -59,7 +59,8 @@ pub struct Job<'a> {
 #[derive(Clone, Copy, Debug)]
 pub struct Threshold {
     pub metric: Metric,
-    pub value: f64,
+    /// `None` in a search. Its runs lie close to the limit on purpose, and it decides by repeating them.
+    pub value: Option<f64>,
 }
 
 /// Returns the trials that a result line should have to decide on an SLO; `None` if it has enough.

@@ -9,8 +9,6 @@ use quorumbench_config::spec::{Point, Spec};
 use quorumbench_harness::results::Bounds;
 use quorumbench_harness::runner::job::Threshold;
 
-use crate::run::ladder::USUAL_RATES;
-
 /// The question of a config, as far as a single measurement answers it.
 pub(in crate::run) struct Goal {
     /// The metrics that the question or the SLO names.
@@ -34,7 +32,7 @@ impl Goal {
             has_usual_metrics: spec.metrics().is_empty(),
             limits: limits.to_vec(),
             precision: rule.precision,
-            budget: spec.budget_per_point(USUAL_RATES),
+            budget: spec.budget_per_point(),
             max_overtime: rule.budget.min(MAX_OVERTIME),
         }
     }
@@ -42,6 +40,12 @@ impl Goal {
     /// Returns the goal of a probe, which only tells whether a rate is sustained.
     pub(in crate::run) fn of_probe(spec: &Spec) -> Self {
         Self { named: Vec::new(), has_usual_metrics: false, limits: Vec::new(), ..Self::of(spec, &[]) }
+    }
+
+    /// Returns whether a window must be long enough to be divided into blocks, which tell how surely an SLO is met. The rough runs of a
+    /// search need none, since precise ones confirm its choice.
+    pub(super) fn needs_blocks(&self) -> bool {
+        !self.limits.is_empty() && self.precision < MIN_ROUGH_PRECISION
     }
 
     /// Returns the latencies of a point that must settle, and the throughput of a closed loop.
@@ -65,5 +69,6 @@ impl Goal {
     }
 }
 
+const MIN_ROUGH_PRECISION: f64 = 0.15;
 /// A window with faults is recorded by the millisecond.
 const MAX_OVERTIME: Duration = Duration::from_secs(3600);

@@ -3,7 +3,6 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use quorumbench_config::spec::keys::{DURATION, WARMUP};
 use quorumbench_config::spec::{Arrival, Point, Room, Run};
 use quorumbench_harness::cluster::Measured;
 use quorumbench_harness::results::Resource;
@@ -11,7 +10,7 @@ use quorumbench_harness::runner::finished::RunError;
 use quorumbench_harness::runner::references::Instrument;
 use quorumbench_machines::host;
 
-use super::time::{MIN_WARMUP_LATENCIES, closed_latency};
+use super::time::{closed_latency, shortened};
 use super::{Attempt, Goal, Settling, Unsettled, is_of_load};
 
 /// Measures a point, in full or as a probe.
@@ -35,15 +34,7 @@ impl<T: AsRef<Measured>> Settling<'_, '_, T> {
         let first = self.shrink_load(first, Self::probe)?;
         let probed = self.grow_room_by(first, Self::probe)?;
         let point = probed.instrument.point.clone().with_faults_of(&point);
-        let enough = Duration::from_secs_f64(MANY_COMMANDS / throughput(&probed).max(1.0)).max(MIN_WINDOW);
-        let is_steady = point.faults().is_empty() && !point.has_unsteady_links() && point.until_answered.is_none();
-        let mut run = run;
-        if is_steady && point.is_auto(&DURATION) && enough < run.duration {
-            let latency = closed_latency(&probed).unwrap_or_default();
-            let warmup =
-                if point.is_auto(&WARMUP) { (enough / 5).max(MIN_WARMUP_LATENCIES * latency) } else { run.warmup };
-            run = Run { warmup, duration: enough, ..run };
-        }
+        let run = shortened(self.goal, &point, run, throughput(&probed), closed_latency(&probed).unwrap_or_default());
         Ok(Instrument { point, run, ample: probed.instrument.ample })
     }
 
@@ -181,6 +172,3 @@ const MIN_PROBE_WARMUP: Duration = Duration::from_millis(20);
 const MAX_LONGER_PROBES: usize = 4;
 /// The share of the budget that a longer probe may take.
 const MAX_PROBE_SHARE: f64 = 0.03;
-/// The commands that leave nothing to chance, and the shortest window that has several heartbeats.
-const MANY_COMMANDS: f64 = 2e6;
-const MIN_WINDOW: Duration = Duration::from_millis(200);

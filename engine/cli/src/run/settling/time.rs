@@ -6,9 +6,9 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use quorumbench_config::spec::Spec;
-use quorumbench_config::spec::keys::DURATION;
+use quorumbench_config::spec::keys::{DURATION, WARMUP};
 use quorumbench_config::spec::metrics::Metric;
+use quorumbench_config::spec::{Point, Run, Spec};
 use quorumbench_config::text::{share_text, thousands, time_text};
 use quorumbench_harness::cluster::Measured;
 use quorumbench_harness::diagnosis::doubts::Repetition;
@@ -58,6 +58,23 @@ pub(super) fn need<T: AsRef<Measured>>(spec: &Spec, goal: &Goal, attempt: &Attem
         &[of_latency, of_snapshots, of_samples, of_spread]
     };
     rules.iter().find_map(|rule| rule(goal, attempt))
+}
+
+/// Returns whether a point's first window depends on its speed: it is simulated, and nothing in it changes with time.
+pub(super) fn may_shorten(point: &Point) -> bool {
+    let is_steady = point.faults().is_empty() && !point.has_unsteady_links() && point.until_answered.is_none();
+    point.is_virtual() && is_steady && point.is_auto(&DURATION)
+}
+
+/// Returns a shorter first run for a simulation that is so fast that it soon has many commands.
+pub(super) fn shortened(goal: &Goal, point: &Point, run: Run, per_s: f64, latency: Duration) -> Run {
+    let commands = COMMANDS_PER_ESTIMATE / (goal.precision * goal.precision);
+    let enough = Duration::from_secs_f64(commands / per_s.max(1.0)).max(MIN_WINDOW);
+    if !may_shorten(point) || enough >= run.duration {
+        return run;
+    }
+    let warmup = if point.is_auto(&WARMUP) { (enough / 5).max(MIN_WARMUP_LATENCIES * latency) } else { run.warmup };
+    Run { warmup, duration: enough, ..run }
 }
 
 /// Returns the mean response time of a closed loop; `None` if nothing was answered.
@@ -120,7 +137,7 @@ fn of_backlog<T>(goal: &Goal, Attempt { instrument, record, .. }: &Attempt<T>) -
     let is_by_chance = missing < MAX_BACKLOG_DEVIATIONS * (record.commands as f64).sqrt();
     let text = "the cluster fell behind by so little that it may catch up".into();
     let need = Need::new(text, 4 * instrument.run.duration, goal.bounds(&instrument.point, [None; 2], [Some(1.0); 2]));
-    let budget_share = if goal.limits.is_empty() { SPECULATIVE_SHARE } else { 1.0 };
+    let budget_share = if goal.limits.iter().any(|limit| limit.value.is_some()) { 1.0 } else { SPECULATIVE_SHARE };
     (instrument.point.is_virtual() && is_by_chance).then_some(Need { budget_share, ..need })
 }
 
@@ -168,8 +185,8 @@ fn of_spread<T: AsRef<Measured>>(goal: &Goal, attempt: &Attempt<T>) -> Option<Ne
     for metric in goal.metrics(point) {
         let Some((value, half_width)) = blocks.estimate(metric) else { continue };
         // Blocks of one window are not quite independent, so a limit must lie well outside their interval.
-        let distances =
-            goal.limits.iter().filter(|limit| limit.metric == metric).map(|it| (it.value / value - 1.0).abs() / 2.0);
+        let limits = goal.limits.iter().filter(|limit| limit.metric == metric).filter_map(|limit| limit.value);
+        let distances = limits.map(|limit| (limit / value - 1.0).abs() / 2.0);
         let to_decide = distances.fold(f64::INFINITY, f64::min).max(goal.precision / 5.0);
         let excess = half_width / goal.precision.min(to_decide);
         if half_width > to_decide {
@@ -188,8 +205,12 @@ fn of_spread<T: AsRef<Measured>>(goal: &Goal, attempt: &Attempt<T>) -> Option<Ne
 }
 
 /// The fewest response times of a warm-up, and of a window.
-pub(super) const MIN_WARMUP_LATENCIES: u32 = 4;
+const MIN_WARMUP_LATENCIES: u32 = 4;
 const MIN_WINDOW_LATENCIES: u32 = 10;
+/// The commands that count as one independent sample: twenty beyond the 99th percentile.
+const COMMANDS_PER_ESTIMATE: f64 = 2000.0;
+/// The shortest window that has several heartbeats.
+const MIN_WINDOW: Duration = Duration::from_millis(200);
 /// The share of the budget for a longer window that can only make results more precise, and decides no SLO.
 const SPECULATIVE_SHARE: f64 = 0.1;
 /// The longest window without a response after which a longer one is tried.

@@ -61,6 +61,9 @@ pub fn sets_auto_load(set: &str) -> bool {
     LOAD_KEYS.into_iter().any(is_named) && is_auto(value)
 }
 
+/// Usual number of rates of a curve.
+pub const USUAL_RATES: u32 = 10;
+
 static LOAD_KEYS: [&Key; 2] = [&RATE, &OUTSTANDING];
 
 fn is_auto(written: &str) -> bool {

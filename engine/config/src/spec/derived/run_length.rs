@@ -1,7 +1,9 @@
 //! The warm-up, window and repetitions that a run starts with, where the config leaves them open.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
+use super::auto_rate::USUAL_RATES;
 use crate::spec::keys::key::{Draft, Key, MIN_ROUNDS};
 use crate::spec::keys::value::Value;
 use crate::spec::keys::{self, BUDGET, DURATION, PRECISION, REPETITIONS, WARMUP};
@@ -13,6 +15,11 @@ use crate::spec::settings::point::{Point, Run};
 const REAL_LENGTHS: [Duration; 2] = [Duration::from_millis(200), Duration::from_secs(1)];
 /// The same for a system, whose clusters take longer to start.
 const SYSTEM_LENGTHS: [Duration; 2] = [Duration::from_millis(500), Duration::from_secs(2)];
+/// The shortest that a small budget makes them. A cluster needs about 50 ms to reach its full speed.
+const MIN_REAL_LENGTHS: [Duration; 2] = [Duration::from_millis(25), Duration::from_millis(50)];
+/// The rounds that a budget should last for, and the time to start and stop the cluster of each point.
+const USUAL_ROUNDS: usize = 2 * MIN_ROUNDS;
+const START_TIME: Duration = Duration::from_millis(30);
 /// The time that a window lasts at least after the last start or end of a fault.
 const AFTER_FAULTS: Duration = Duration::from_millis(500);
 /// The longest window of a point that waits for `run.until_answered`.
@@ -49,12 +56,17 @@ impl Point {
 }
 
 /// Returns the run that all points start with.
-pub(in crate::spec) fn first_run(asked: Run, points: &[Point], metrics: &[Metric]) -> Run {
-    let has_rounds = |point: &Point| point.cluster.protocol.orders() && !point.is_virtual() && !point.is_attached();
-    let [warmup, mut duration] = match points.iter().any(|point| point.cluster.protocol.is_system()) {
-        _ if !points.iter().all(has_rounds) => [asked.warmup, asked.duration],
-        true => SYSTEM_LENGTHS,
-        false => REAL_LENGTHS,
+pub(in crate::spec) fn first_run(asked: Run, points: &[Point], metrics: &[Metric], settings: &[Vec<Value>]) -> Run {
+    let has_own_cluster = |point: &Point| point.cluster.protocol.orders() && !point.is_attached();
+    let [warmup, mut duration] = if !points.iter().all(has_own_cluster) || points.iter().all(Point::is_virtual) {
+        [asked.warmup, asked.duration]
+    } else if points.iter().any(|point| point.cluster.protocol.is_system()) {
+        SYSTEM_LENGTHS
+    } else {
+        let setting = |key: &Key| &settings[keys::position(key)][0];
+        let rounds = if *setting(&REPETITIONS) == Value::Auto { USUAL_ROUNDS } else { asked.repetitions };
+        let budget: Option<Duration> = setting(&BUDGET).get();
+        budget.map_or(REAL_LENGTHS, |budget| lengths_within(budget / rounds as u32, points))
     };
     let has_faults = points.iter().all(|point| !point.faults().is_empty());
     if has_faults && !metrics.is_empty() && metrics.iter().all(|metric| metric.is_of_faults()) {
@@ -74,6 +86,19 @@ pub(in crate::spec) fn first_run(asked: Run, points: &[Point], metrics: &[Metric
     let far = points.iter().filter(|point| point.has_links());
     let round_trip = far.map(|point| point.commit_round_trip(&|_, _| Duration::ZERO)).max().unwrap_or_default();
     run.fitted(&points[0], round_trip, points.iter().any(|point| point.network.emulation == Emulation::Packets))
+}
+
+/// Returns the warm-up and the window with which a round of these points takes about so long.
+fn lengths_within(round: Duration, points: &[Point]) -> [Duration; 2] {
+    // A curve counts the same before and after its rates are found, so that a resumed run keeps its lengths.
+    let mut rates: BTreeMap<String, u32> = BTreeMap::new();
+    for point in points {
+        *rates.entry(point.curve_id()).or_default() += if point.has_auto_rate() { USUAL_RATES } else { 1 };
+    }
+    let count: u32 = rates.values().map(|&rates| rates.min(USUAL_RATES)).sum();
+    let tenths_ms = (round / count).saturating_sub(START_TIME).as_millis() as u64 / 10;
+    let lengths = [2 * tenths_ms, 8 * tenths_ms].map(Duration::from_millis);
+    [0, 1].map(|part| lengths[part].clamp(MIN_REAL_LENGTHS[part], REAL_LENGTHS[part]))
 }
 
 /// Gives a number of repetitions to a config that sets none, unless its answer decides how many it needs.
@@ -161,6 +186,16 @@ mod tests {
         let far = "cluster.transport = 'sim'\nnetwork = { delay = '300ms', client_delay = '50ms' }";
         assert_eq!(lengths_ms(&format!("{far}\nrun.warmup = '25ms'")), [25, 7000]);
         assert_eq!(lengths_ms(&format!("{far}\nrun.duration = '50ms'")), [3150, 50]);
+    }
+
+    #[test]
+    fn a_budget_shortens_the_windows_until_its_rounds_fit() {
+        let lengths = |run: &str| lengths_ms(&format!("cluster.replicas = [3, 5]\nrun = {{ {run} }}"));
+        assert_eq!(lengths(""), [200, 1000]);
+        assert_eq!(lengths("budget = '1h'"), [200, 1000]);
+        assert_eq!(lengths("budget = '21200ms'"), [100, 400]);
+        assert_eq!(lengths("budget = '2120ms', repetitions = 2"), [100, 400]);
+        assert_eq!(lengths("budget = '1s'"), [25, 50]);
     }
 
     #[test]

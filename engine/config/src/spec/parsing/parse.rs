@@ -115,7 +115,7 @@ pub(in crate::spec) fn read(
     run_length::assume_repetitions(&mut settings, &mut drafts, !question.slo.is_empty(), is_given);
     let Draft { name, run: asked, .. } = drafts[0].clone();
     let points: Vec<Point> = drafts.into_iter().map(|draft| draft.point).collect();
-    let run = run_length::first_run(asked, &points, &question.metrics);
+    let run = run_length::first_run(asked, &points, &question.metrics, &settings);
     Ok(Spec { name, run, points, chosen: None, faults, links, disks, tuned, question, settings, lists, notes, ignored })
 }
 
