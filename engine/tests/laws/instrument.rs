@@ -229,3 +229,21 @@ fn a_simulation_without_the_bytes_of_its_values_has_the_same_results() {
     // A check needs whole values.
     assert_eq!(figures(&[]), figures(&["--check"]));
 }
+
+#[test]
+#[ignore = "long unless optimised"]
+fn a_closed_loop_that_gains_nothing_from_more_commands_names_the_bottleneck_of_the_cluster() {
+    let config = "network.round_trips = 'us-eu 80ms, us-ap 150ms, eu-ap 220ms'\ncluster.election_timeout = '2s'
+        load = { arrival = 'closed', payload = '64B' }";
+    let ran = Ran::of(config, &[]);
+    assert_eq!(ran.lines()[0]["limit"]["name"], "TCP's send buffer", "{}", ran.document["answer"]);
+}
+
+#[test]
+#[ignore = "long unless optimised"]
+fn a_backlog_that_has_drained_is_not_called_lasting() {
+    let config = "network.nic = '100Mbit'\nload = { rate = 3000, payload = '1KiB' }
+        faults = [{ at = '1s', kind = 'load', factor = 4, for = '2s' }]";
+    let answer = Ran::of(config, &[]).document["answer"].to_string();
+    assert!(answer.contains("completed after the load changed") && !answer.contains("stayed at"), "{answer}");
+}

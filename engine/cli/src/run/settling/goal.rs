@@ -45,7 +45,11 @@ impl Goal {
     /// Returns whether a window must be long enough to be divided into blocks, which tell how surely an SLO is met. The rough runs of a
     /// search need none, since precise ones confirm its choice.
     pub(super) fn needs_blocks(&self) -> bool {
-        !self.limits.is_empty() && self.precision < MIN_ROUGH_PRECISION
+        !self.limits.is_empty() && !self.is_rough()
+    }
+
+    pub(super) fn is_rough(&self) -> bool {
+        self.precision >= MIN_ROUGH_PRECISION
     }
 
     /// Returns the latencies of a point that must settle, and the throughput of a closed loop.

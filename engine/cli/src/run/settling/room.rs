@@ -18,9 +18,13 @@ type Step<S, T> = fn(&mut S, Instrument) -> Result<Attempt<T>, RunError>;
 
 impl<T: AsRef<Measured>> Settling<'_, '_, T> {
     /// Returns the attempt with the least room that gives the highest throughput.
-    pub(super) fn grow_room(&mut self, attempt: Attempt<T>) -> Result<Attempt<T>, RunError> {
-        let is_real = !attempt.instrument.point.is_virtual();
-        let attempt = if is_real { self.shrink_load(attempt, Self::attempt)? } else { attempt };
+    pub(super) fn grow_room(&mut self, mut attempt: Attempt<T>) -> Result<Attempt<T>, RunError> {
+        if !attempt.instrument.point.is_virtual() {
+            attempt = self.shrink_load(attempt, Self::attempt)?;
+        } else if is_limited_by_room(&attempt) == Some(true) {
+            // A whole window tells that better than the probes did.
+            attempt.instrument.ample.remove(&Room::InFlight);
+        }
         self.grow_room_by(attempt, Self::attempt)
     }
 
@@ -63,13 +67,17 @@ impl<T: AsRef<Measured>> Settling<'_, '_, T> {
                 Err(error) if is_of_load(&error) && attempt.instrument.point.cluster.protocol.is_system() => None,
                 larger => Some(larger?),
             };
-            match larger.filter(|larger| self.has_gained(&attempt, larger)) {
-                Some(larger) => {
+            match larger {
+                Some(larger) if self.has_gained(&attempt, &larger) => {
                     attempt = larger;
                     // Further clients or connections may have use for more commands in flight.
                     attempt.instrument.ample.retain(|&other| other == Room::Clients && room != Room::Clients);
                 }
-                None => _ = attempt.instrument.ample.insert(room),
+                Some(larger) if self.shows_bottleneck(&attempt, &larger) => {
+                    attempt = larger;
+                    attempt.instrument.ample.insert(room);
+                }
+                _ => _ = attempt.instrument.ample.insert(room),
             }
         }
         Ok(attempt)
@@ -99,6 +107,11 @@ impl<T: AsRef<Measured>> Settling<'_, '_, T> {
         let is_open = before.instrument.point.load.arrival.is_open();
         is_open && is_freed || throughput(after) > (1.0 + min_gain) * throughput(before)
     }
+
+    /// Returns whether more room has kept the throughput, and has put a bottleneck of the cluster in place of the load generator's.
+    fn shows_bottleneck(&self, before: &Attempt<T>, after: &Attempt<T>) -> bool {
+        [before, after].map(is_limited_by_room) == [Some(true), Some(false)] && !self.has_gained(after, before)
+    }
 }
 
 /// Describes a point whose load generator may have been too small.
@@ -107,6 +120,11 @@ pub(super) fn unsettled(goal: &Goal, point: &Point) -> Unsettled {
         text: "a larger load generator may reach a higher throughput".into(),
         bounds: goal.bounds(point, [None, Some(1.0)], [Some(1.0), None]),
     }
+}
+
+/// Returns whether the commands in flight were the bottleneck; `None` without any.
+fn is_limited_by_room<T>(attempt: &Attempt<T>) -> Option<bool> {
+    attempt.record.limit.as_ref().map(|limit| limit.resource == Resource::Outstanding)
 }
 
 /// Returns the first limit that was full and can grow, and the point with more of it.

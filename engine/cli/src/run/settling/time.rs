@@ -144,7 +144,7 @@ fn of_backlog<T>(goal: &Goal, Attempt { instrument, record, .. }: &Attempt<T>) -
 fn of_snapshots<T: AsRef<Measured>>(goal: &Goal, attempt: &Attempt<T>) -> Option<Need> {
     let Instrument { point, run, .. } = &attempt.instrument;
     let cycle = snapshots::cycle_that_matters(goal, point, attempt.outcome.as_ref())?;
-    let (warmup, duration) = (2 * cycle, snapshots::MIN_CYCLES * cycle);
+    let (warmup, duration) = (2 * cycle, if goal.is_rough() { cycle } else { snapshots::MIN_CYCLES * cycle });
     let [period, window] = [cycle, run.duration].map(|time| time_text(time.as_nanos() as f64));
     let text = format!("replicas will write a snapshot about every {period}, and the window lasted {window}");
     let need = Need { warmup, ..Need::new(text, duration, goal.bounds(point, [Some(1.0), None], [None, Some(1.0)])) };

@@ -167,8 +167,12 @@ impl PointRecord {
         let (effect, steps) = (self.effects.get(last_fault).filter(|it| !it.has_lasted())?, self.timeline.as_ref()?);
         let outage_end_ns = effect.outage.as_ref().map_or(0, |outage| outage.at_ns + outage.length_ns);
         let back_ns = outage_end_ns.max(fault.until_ns.or(fault.at_ns)?.max(0).cast_unsigned());
+        // A window closes soon after the backlog has drained, so that its second half may still have most of it.
+        let drained_ns = fault.p99_back_ns.map_or(0, |ns| ns.saturating_add_signed(fault.at_ns.unwrap_or(0)));
         let from_ns = back_ns.midpoint(self.window_ns);
-        let late = steps.until_ns.iter().zip(&steps.p99_ns).filter(|&(&until_ns, _)| until_ns > from_ns);
+        let undrained = steps.until_ns.partition_point(|&until_ns| until_ns < drained_ns) + usize::from(drained_ns > 0);
+        let intervals = steps.until_ns.iter().zip(&steps.p99_ns).skip(undrained);
+        let late = intervals.filter(|&(&until_ns, _)| until_ns > from_ns);
         let after_ns = late.filter_map(|(_, &p99_ns)| Some(p99_ns? as f64)).collect();
         Some(P99AcrossFaults { last_fault, before_ns: effect.usual_p99_ns? as f64, after_ns })
     }
