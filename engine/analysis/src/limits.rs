@@ -228,7 +228,7 @@ pub(super) fn is_latency_of_saturation(line: &Json, metric: Metric) -> bool {
     line["chosen"][OUTSTANDING.coordinate].is_number() && metric.place.contains("/response_ns/")
 }
 
-const SATURATING: &str = "a closed loop that saturates the cluster measures its own queue; use an open loop";
+pub(super) const SATURATING: &str = "a closed loop that saturates the cluster measures its own queue; use an open loop";
 
 /// Refuses a config that lacks the protocol or setting that a metric needs.
 ///

@@ -19,7 +19,7 @@ fn split(story: &Story, point: usize) -> SplitReport {
 #[ignore = "long"]
 fn only_the_majority_answers_and_the_old_leaders_tail_is_rolled_back() {
     let story = Story::checked("split-brain", &VIRTUAL);
-    story.says("On the small side, downtime of 1.93 s ");
+    story.says("On the small side, downtime of 2.00 s ");
     story.says("Small-answered: raft 0*, multipaxos 0*, zab 0*");
     for (index, point) in story.points.iter().enumerate() {
         let SplitReport { small, large } = split(&story, index);
@@ -37,8 +37,8 @@ fn only_the_majority_answers_and_the_old_leaders_tail_is_rolled_back() {
 #[ignore = "long"]
 fn consensus_stays_consistent_through_a_split_and_replicas_that_merge_stay_available() {
     let story = Story::of("minority", &VIRTUAL);
-    story.says("On the small side, downtime of 1.93 s after the network partition.");
-    story.says("Seen at 4 of 6 points (protocol=raft, multipaxos, zab or nwr)");
+    story.says("On the small side, downtime of 2.00 s after the network partition.");
+    story.says("4 of 6 points (protocol=raft, multipaxos, zab or nwr) are affected");
     for (index, point) in story.points.iter().enumerate().filter(|(_, point)| point.axis("protocol").ends_with("store"))
     {
         let SplitReport { small, large } = split(&story, index);

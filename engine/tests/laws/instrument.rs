@@ -247,3 +247,22 @@ fn a_backlog_that_has_drained_is_not_called_lasting() {
     let answer = Ran::of(config, &[]).document["answer"].to_string();
     assert!(answer.contains("completed after the load changed") && !answer.contains("stayed at"), "{answer}");
 }
+
+#[test]
+#[ignore = "long unless optimised"]
+fn a_window_waits_until_a_restarted_replica_is_close_to_the_others() {
+    let config = "cluster.machine = 'kv'\ncost = { sync = '1ms', disk_bandwidth = '2MB' }
+        load = { rate = 400, payload = '4KiB', keys = 'uniform:500' }\nquestion.metrics = ['caught-up']
+        faults = [{ at = '1s', kind = 'kill', target = 'follower', for = '3s' }]\nrun.repetitions = 3";
+    let [own, long] = [&[][..], &["duration=1m"]].map(|set| Ran::of(config, set).median("/faults/0/catch_up_ns"));
+    assert!(long > 10e9 && (own / long - 1.0).abs() < 0.1, "{own} and {long}");
+}
+
+#[test]
+#[ignore = "long unless optimised"]
+fn the_summary_has_the_latency_of_a_closed_loop_only_if_the_config_sets_its_load() {
+    let config = "network.nic = '100Mbit'\nload = { arrival = 'closed', payload = '4KiB' }
+        question.metrics = ['throughput', 'p50']";
+    let has_p50 = |set: &[&str]| Ran::of(config, set).document["answer"].to_string().contains("\"p50: ");
+    assert!(!has_p50(&[]) && has_p50(&["outstanding=8"]));
+}

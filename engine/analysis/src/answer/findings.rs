@@ -44,6 +44,9 @@ pub struct Findings {
     pub(super) faults_kept_p99: bool,
     /// The metrics of the question that no point has.
     pub(super) not_measured: Vec<MetricName>,
+    /// True if one of them is the latency of a closed loop whose load the run has chosen.
+    #[serde(skip)]
+    pub(super) lacks_own_queue: bool,
     pub(super) slo: Option<Slo>,
     /// The values of each metric, the main one first.
     pub(super) metrics: Vec<Values>,

@@ -43,7 +43,12 @@ impl Layout<'_> {
     /// 6. `cpu`, if `batch.linger` varies.
     pub(super) fn metrics(&self, question: &Question, limits: Option<&Limits>) -> Vec<Metric> {
         let points = self.points();
-        let has = |metric: &Metric| points.iter().any(|point| point.estimate(*metric).is_some());
+        let has = |metric: &Metric| {
+            let has = |point: &&Point| {
+                point.estimate(*metric).is_some() && !is_latency_of_saturation(&point.lines[0], *metric)
+            };
+            points.iter().any(has)
+        };
         let mut asked = Vec::new();
         for metric in question.metrics.iter().map(|&metric| self.comparable(metric, &points)).filter(has) {
             if !asked.contains(&metric) {

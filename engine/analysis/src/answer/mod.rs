@@ -10,7 +10,7 @@ use quorumbench_harness::results::{StoredRun, replace_record};
 use serde_json::{Value as Json, json};
 
 use super::curves::{Curve, provoked_overloads};
-use super::limits::Limits;
+use super::limits::{Limits, is_latency_of_saturation};
 use super::lines::{Line, as_texts};
 use super::lists::grouped;
 use super::places::stored_axes;
@@ -83,6 +83,8 @@ impl Answer {
         };
         let is_absent = |metric: &&Metric| !metrics.contains(metric) && !is_replaced(metric) && !parts.is_empty();
         let absent = question.metrics.iter().filter(is_absent);
+        let lines = || groups.iter().flat_map(|group| &group.points).flat_map(|point| &point.lines);
+        let lacks_own_queue = absent.clone().any(|metric| lines().any(|line| is_latency_of_saturation(line, *metric)));
         let not_measured = absent.copied().map(MetricName).collect();
         metrics.extend(limits.into_iter().flat_map(Limits::metrics));
 
@@ -122,6 +124,7 @@ impl Answer {
             faults_were_harmless: groups.iter().any(problems::has_harmless_faults),
             faults_kept_p99: groups.iter().any(|it| problems::has_harmless_faults(it) && problems::keeps_p99(it)),
             not_measured,
+            lacks_own_queue,
             slo,
             metrics: values::of(&groups, &compared, &question, &best),
             basis: basis::of(run, &groups, &compared, !what_matters.is_empty()),

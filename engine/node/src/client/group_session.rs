@@ -375,6 +375,7 @@ impl GroupSession {
             }
             Some(Request::Served { sequence, slot }) => {
                 self.on_slot(frame.head.from, slot);
+                self.holders = self.holders.without(frame.head.from);
                 if let Some(progress) = self.read_progress.get_mut(frame.head.from.0 as usize) {
                     *progress = Some((progress.map_or(sequence, |(last, _)| last.max(sequence)), now));
                 }

@@ -42,8 +42,9 @@ struct Stream<T> {
     /// The index of the link that this stream uses.
     link_owner: usize,
     sender: Sender,
-    /// Items that have not arrived, each with the offset of its end.
-    items: VecDeque<(u64, T)>,
+    /// Items that have not arrived, and the offsets of their ends. A pair of both would be too large to move without a call.
+    items: VecDeque<T>,
+    item_ends: VecDeque<u64>,
     /// The offset at which the next item begins.
     end: u64,
     /// Packets that wait for the receiver's NIC.
@@ -82,6 +83,7 @@ impl<T> Streams<T> {
             link_owner,
             sender: Sender::new(round_trip_ns),
             items: VecDeque::new(),
+            item_ends: VecDeque::new(),
             end: 0,
             incoming: VecDeque::new(),
             writes: VecDeque::new(),
@@ -120,6 +122,7 @@ impl<T> Streams<T> {
     }
 
     /// Writes an item of `bytes` at the time `departs`. Items of one time share their packets.
+    #[inline(always)]
     pub fn send(&mut self, departs: Nanos, from: usize, to: usize, bytes: usize, item: T) {
         self.write(departs, from * self.nodes + to, bytes, item);
     }
@@ -129,11 +132,13 @@ impl<T> Streams<T> {
         self.write(departs, self.links.len() + from * self.nodes + to, bytes, item);
     }
 
+    #[inline(always)]
     fn write(&mut self, departs: Nanos, index: usize, bytes: usize, item: T) {
         let stream = &mut self.all[index];
         stream.end += bytes.max(1) as u64;
         let end = stream.end;
-        stream.items.push_back((end, item));
+        stream.items.push_back(item);
+        stream.item_ends.push_back(end);
         match stream.writes.back_mut() {
             Some((at, last_end)) if *at >= departs => *last_end = end,
             _ => {
@@ -197,7 +202,9 @@ impl<T> Streams<T> {
             for index in main.into_iter().chain(main.map(|index| index + self.links.len())) {
                 let stream = &mut self.all[index];
                 stream.end = stream.sender.discard_unsent();
-                stream.items.truncate(stream.items.partition_point(|&(end, _)| end <= stream.end));
+                let sent = stream.item_ends.partition_point(|&end| end <= stream.end);
+                stream.items.truncate(sent);
+                stream.item_ends.truncate(sent);
                 stream.writes.clear();
             }
         }
@@ -237,11 +244,11 @@ impl<T> Streams<T> {
     fn send_through_nic(&mut self, now: Nanos, nic: usize) {
         let port = &mut self.ports[nic][SENDING];
         let take = |index: usize| {
-            let Stream { sender, items, .. } = &mut self.all[index];
+            let Stream { sender, item_ends, .. } = &mut self.all[index];
             if !self.is_steady {
                 return sender.next_packet(now, self.segment_bytes);
             }
-            let (end, _) = items.get(items.partition_point(|&(end, _)| end <= sender.unsent))?;
+            let end = item_ends.get(item_ends.partition_point(|&end| end <= sender.unsent))?;
             sender.next_burst(now, burst_bytes(end - sender.unsent, self.nic))
         };
         let Some((index, packet)) = port.begin(take) else { return };
@@ -305,9 +312,10 @@ impl<T> Stream<T> {
         while let Some(end) = self.early.remove(&self.received) {
             self.received = end;
         }
-        while self.items.front().is_some_and(|&(end, _)| end <= self.received)
-            && let Some((_, item)) = self.items.pop_front()
+        while self.item_ends.front().is_some_and(|&end| end <= self.received)
+            && let Some(item) = self.items.pop_front()
         {
+            self.item_ends.pop_front();
             deliver(item);
         }
     }

@@ -10,7 +10,7 @@ use super::caveats::{Basis, Caveat, Inequality, UnlimitedResource};
 use super::drill::Drill;
 use super::findings::{Findings, IGNORE_BUSY, Knee, Miss, Problem, Saturation, Slo, SloRate, Unfinished, Value};
 use crate::defaults::QUINNS_BBR;
-use crate::limits::Cause;
+use crate::limits::{Cause, SATURATING};
 use crate::lines::{Entry, Line, Role};
 use crate::lists::{grouped, listed};
 use crate::places::{MAX_NAMED, Scope, coordinate};
@@ -109,7 +109,8 @@ fn problems(findings: &Findings) -> [Vec<Entry>; 2] {
     }
     let absent: Vec<String> = findings.not_measured.iter().map(|metric| metric.0.as_absent()).collect();
     if !absent.is_empty() {
-        grave.push(Entry::main(format!("Not measured at any point: {}.", joined(&absent, "and"))));
+        let why = if findings.lacks_own_queue { format!(" ({SATURATING})") } else { String::new() };
+        grave.push(Entry::main(format!("Not measured at any point: {}{why}.", joined(&absent, "and"))));
     }
     [grave, others]
 }

@@ -152,8 +152,9 @@ fn was_full<T: AsRef<Measured>>(room: Room, Attempt { instrument, outcome, recor
         Room::InFlight if is_open => resource == Some(Resource::Outstanding) || record.late > 0 && !record.is_behind(),
         // The rules know the speed of no resource inside a system, and a simulated probe costs less than a wrong guess.
         Room::InFlight => {
-            let is_unknown = point.cluster.protocol.is_system() && point.faults().is_empty();
-            resource == Some(Resource::Outstanding) || is_unknown || point.is_virtual() && point.faults().is_empty()
+            // More commands cannot help a busy driver, and noise could pass for a gain.
+            let is_unknown = point.cluster.protocol.is_system() && resource != Some(Resource::Generator);
+            resource == Some(Resource::Outstanding) || (is_unknown || point.is_virtual()) && point.faults().is_empty()
         }
         Room::Clients => {
             let threads_per_client = 1 + usize::from(point.has_driver());

@@ -9,6 +9,7 @@ use quorumbench_protocols::{Nanos, NodeId};
 
 use super::pacing::{can_answer, has_recovered};
 use super::plan::FaultPlan;
+use super::report::is_closing_in;
 use crate::cluster::reports::control::Control;
 
 /// The state of a cluster's recovery.
@@ -71,8 +72,9 @@ impl<'a> RecoveryWatch<'a> {
         if has_open_ended && (is_calm && !awaits_election || is_hopeless) {
             plan.end_open_ended(now);
         }
-        let is_catching_up =
-            !plan.records().all(|(fault, done)| done.began.is_none() || has_recovered(fault, done, plan, &events));
+        let is_catching_up = plan.records().any(|(fault, done)| {
+            done.began.is_some() && (!has_recovered(fault, done, plan, &events) || is_closing_in(done, self.point, now))
+        });
         self.is_pending = has_open_ended || plan.has_timed_steps() || !is_hopeless && (!is_calm || is_catching_up);
         self.is_pending
     }

@@ -243,14 +243,13 @@ impl FaultReport {
         if self.kind.info().effect == FaultEffect::Slowdown {
             self.lag_grows = grows(&inside[..before(scope.undone.min(scope.end))]);
         }
-        if done.catching_up.is_empty() || done.sides.is_some() || done.hit.links.is_some() {
+        if !must_come_close(done) {
             return;
         }
         // The slot that the replica has reached may be long past by then.
         let from = if matches!(self.kind, FaultKind::Reconfigure { .. }) { scope.at } else { scope.undone };
         let reached = self.catch_up_ns.map_or(inside.len(), |ns| before(from + ns));
-        let usual_ns = (point.cluster.heartbeat + 2 * point.longest_way()).as_nanos() as u64 + USUAL_LAG_NS;
-        let close = first_close(inside, reached, usual_ns);
+        let close = first_close(inside, reached, usual_lag_ns(point));
         let far = &inside[reached..close.unwrap_or(inside.len())];
         let stays_far = far.first().zip(far.last()).is_some_and(|(first, last)| last.at >= first.at + USUAL_LAG_NS);
         // A point that is paced by its answers goes on at that slot, and leaves the replica no time to get close.
@@ -264,6 +263,27 @@ impl FaultReport {
             self.lag_grows = self.lag_grows.or(grows(&inside[before(from.min(scope.end))..]));
         }
     }
+}
+
+/// Returns whether the replica of a fault is still far behind, and may yet come close. A lag that is no smaller than it was a while ago
+/// will stay. Under an open load that takes long to tell, since a snapshot may yet end the lag at once.
+pub(super) fn is_closing_in(done: &Done, point: &Point, now: Nanos) -> bool {
+    const SECOND_NS: u64 = 1_000_000_000;
+    let trend_ns = SECOND_NS * if point.load.arrival.is_open() { 30 } else { 5 };
+    let (samples, Some(since)) = (&done.samples, done.last_step()) else { return false };
+    let Some(last) = samples.last().filter(|last| now < last.at + SECOND_NS) else { return false };
+    let earlier = &samples[samples.partition_point(|sample| sample.at + trend_ns < last.at)];
+    let may_shrink = earlier.at < since || last.lag < earlier.lag;
+    must_come_close(done) && may_shrink && !is_close(samples, samples.len() - 1, usual_lag_ns(point))
+}
+
+/// Returns whether a fault's replica has caught up only once it is close to the others.
+fn must_come_close(done: &Done) -> bool {
+    !done.catching_up.is_empty() && done.sides.is_none() && done.hit.links.is_none()
+}
+
+fn usual_lag_ns(point: &Point) -> u64 {
+    (point.cluster.heartbeat + 2 * point.longest_way()).as_nanos() as u64 + USUAL_LAG_NS
 }
 
 /// The time by which a replica may seem to trail for no reason: processes report their slots only now and then.

@@ -282,8 +282,9 @@ impl GroupSession {
             };
             let bytes = self.flights.unanswered().map(|(_, it)| Head::BYTES + it.body.len() + response_bytes(it));
             let bytes: usize = bytes.sum();
-            // The sessions with other groups have about as much in flight.
-            let bytes = bytes * usize::from(shared.options.groups);
+            // The sessions with other groups have about as much in flight, and a replica shares its NIC with its peers.
+            let sharing = if self.read_windows.is_empty() { 1 } else { shared.options.replicas };
+            let bytes = bytes * usize::from(shared.options.groups) * sharing;
             (bytes as f64 * 1e9 / bandwidth as f64) as u64
         })
     }
