@@ -266,3 +266,12 @@ fn the_summary_has_the_latency_of_a_closed_loop_only_if_the_config_sets_its_load
     let has_p50 = |set: &[&str]| Ran::of(config, set).document["answer"].to_string().contains("\"p50: ");
     assert!(!has_p50(&[]) && has_p50(&["outstanding=8"]));
 }
+
+#[test]
+#[ignore = "long unless optimised"]
+fn clients_are_added_until_their_nics_are_not_full() {
+    let config = "cluster.machine = 'kv'\nnetwork.nic = '100Mbit'\nreads.mode = 'stale'
+        load = { arrival = 'closed', ycsb = 'workloadb recordcount=1000' }";
+    let [own, ample] = [&[][..], &["clients=4"]].map(|set| Ran::of(config, set).median("/completed_per_s"));
+    assert!(own > 0.95 * ample, "{own} and {ample}");
+}

@@ -159,7 +159,11 @@ fn was_full<T: AsRef<Measured>>(room: Room, Attempt { instrument, outcome, recor
         Room::Clients => {
             let threads_per_client = 1 + usize::from(point.has_driver());
             let has_cores = point.replica_nodes() + 2 * point.load.clients * threads_per_client <= host::cores();
-            resource == Some(Resource::Generator) && (point.is_virtual() || has_cores)
+            // The rules name a replica's NIC that is nearly full before a client's that is full.
+            let clients = measured.nodes.each.iter().skip(point.replica_nodes());
+            let mut nics = clients.flat_map(|client| [client.nic_sent, client.nic_received]);
+            let has_full_nic = !is_open && nics.any(|share| share >= Some(MIN_FULL_NIC));
+            (resource == Some(Resource::Generator) || has_full_nic) && (point.is_virtual() || has_cores)
         }
     }
 }
@@ -187,6 +191,7 @@ const MIN_GAIN: f64 = 0.03;
 const MIN_REAL_GAIN: f64 = 0.15;
 /// The share of a pool that is in use on average, from which commands may wait for it.
 const MIN_FULL: f64 = 0.7;
+const MIN_FULL_NIC: f64 = 0.95;
 const MIN_PROBE_WARMUP: Duration = Duration::from_millis(20);
 const MAX_LONGER_PROBES: usize = 4;
 /// The share of the budget that a longer probe may take.
