@@ -172,8 +172,13 @@ fn stored(line: &Json) -> Option<Vec<Step>> {
         rate: completed as f64 * 1e9 / until.saturating_sub(from).max(1) as f64,
         p99_ns: p99_ns.map(|ns| ns as f64),
     };
-    Some(starts.zip(&until_ns).zip(completed.into_iter().zip(p99_ns)).map(step).collect())
+    // A window that closes on an event can end just after a step. The rate of that sliver would be zero, or huge.
+    let slivers = usize::from(matches!(until_ns[..], [.., before, last] if last.saturating_sub(before) < MIN_STEP_NS));
+    let ends = &until_ns[..until_ns.len() - slivers];
+    Some(starts.zip(ends).zip(completed.into_iter().zip(p99_ns)).map(step).collect())
 }
+
+const MIN_STEP_NS: u64 = 1_000_000;
 
 /// Content of a run's `intervals.csv`, by label and repetition.
 type Intervals = BTreeMap<(String, usize), Vec<Interval>>;
