@@ -100,7 +100,11 @@ fn simulated_candidates_get_the_same_arrivals() {
 
 #[test]
 fn a_spent_budget_leaves_one_whole_round_and_says_what_would_help() {
-    let document = run(&Desk::new(REAL), &[]);
+    // One election of each protocol cannot tell them apart.
+    const FAILOVER: &str = "name = 'x'\nquestion.figures = ['downtime']\nload.rate = 200
+        cluster = { protocol = ['raft', 'zab'], transport = 'sim' }
+        faults = [{ at = '100ms', kind = 'kill' }]\nrun = { repetitions = 'auto', budget = '0s' }";
+    let document = run(&Desk::new(FAILOVER), &[]);
     assert_eq!(["raft", "zab"].map(|protocol| repetitions(&document, protocol, "protocol")), [[1], [1]]);
     assert!(document["answer"].to_string().contains("run.budget"), "{}", document["answer"]);
 }
