@@ -65,7 +65,7 @@ impl<T: AsRef<Measured>> Settling<'_, '_, T> {
             }
             let larger = match measure(self, Instrument { point, ..attempt.instrument.clone() }) {
                 Err(error) if is_of_load(&error) && attempt.instrument.point.cluster.protocol.is_system() => None,
-                larger => Some(larger?),
+                larger => Some(larger?).filter(|larger| !has_failing_system(larger)),
             };
             match larger {
                 Some(larger) if self.has_gained(&attempt, &larger) => {
@@ -122,6 +122,13 @@ pub(super) fn unsettled(goal: &Goal, point: &Point) -> Unsettled {
     }
 }
 
+/// Returns whether an outside system has failed many commands of a closed loop. More of them would complete more, and fail still more.
+fn has_failing_system<T>(Attempt { instrument, record, .. }: &Attempt<T>) -> bool {
+    let point = &instrument.point;
+    let is_steady_loop = !point.load.arrival.is_open() && point.faults().is_empty();
+    point.cluster.protocol.is_system() && is_steady_loop && record.errors > record.commands / 100
+}
+
 /// Returns whether the commands in flight were the bottleneck; `None` without any.
 fn is_limited_by_room<T>(attempt: &Attempt<T>) -> Option<bool> {
     attempt.record.limit.as_ref().map(|limit| limit.resource == Resource::Outstanding)
@@ -136,12 +143,13 @@ fn with_more_room<T: AsRef<Measured>>(attempt: &Attempt<T>) -> Option<(Room, Poi
         .find_map(|room| Some((room, point.with_more(room)?)))
 }
 
-fn was_full<T: AsRef<Measured>>(room: Room, Attempt { instrument, outcome, record, .. }: &Attempt<T>) -> bool {
+fn was_full<T: AsRef<Measured>>(room: Room, attempt: &Attempt<T>) -> bool {
+    let Attempt { instrument, outcome, record, .. } = attempt;
     let (point, measured) = (&instrument.point, outcome.as_ref());
     let resource = record.limit.as_ref().map(|limit| limit.resource);
     let is_open = point.load.arrival.is_open();
     match room {
-        _ if measured.failure.is_some() => false,
+        _ if measured.failure.is_some() || has_failing_system(attempt) => false,
         // A closed loop has a connection for each of its users, and in an outage any pool is full.
         Room::Connections => {
             let in_flight = measured.recording.tally.in_flight_ns as f64 / measured.window_ns as f64;
