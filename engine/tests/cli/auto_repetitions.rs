@@ -100,7 +100,7 @@ fn simulated_candidates_get_the_same_arrivals() {
 
 #[test]
 fn a_spent_budget_leaves_one_whole_round_and_says_what_would_help() {
-    // One election of each protocol cannot tell them apart.
+    // Election times are random, so a single round cannot rank the protocols.
     const FAILOVER: &str = "name = 'x'\nquestion.figures = ['downtime']\nload.rate = 200
         cluster = { protocol = ['raft', 'zab'], transport = 'sim' }
         faults = [{ at = '100ms', kind = 'kill' }]\nrun = { repetitions = 'auto', budget = '0s' }";

@@ -174,7 +174,7 @@ impl Client {
         self.sessions.iter_mut().for_each(|session| session.send_window = Some(Box::new(SendWindow::new(max_bytes))));
     }
 
-    /// Does the same for the reads of a group that one replica serves without the log. The values that they return count too.
+    /// Limits the unanswered bytes of a group's reads at each replica, with the values that they return. Further reads wait here.
     pub fn limit_unanswered_reads(&mut self, max_bytes: usize) {
         let windows = vec![SendWindow::new(max_bytes); self.shared.options.replicas];
         self.sessions.iter_mut().for_each(|session| session.read_windows.clone_from(&windows));

@@ -61,7 +61,7 @@ impl Point {
         Some((2.0 * growth * (self.pipeline_bytes()? as f64 + on_the_way)) as usize / self.load.clients)
     }
 
-    /// Returns the same for the reads that one replica serves beside the log, with their values. A read may wait for a commit.
+    /// Returns the most bytes of reads that a client has unanswered at one replica, with their values. A read may wait for a commit.
     pub fn read_window_bytes(&self) -> Option<usize> {
         if !self.may_hold_batches() || self.reads_apart().is_none() {
             return None;
