@@ -147,6 +147,9 @@ const SNAPSHOTS: &str = "cluster.machine = 'kv'\ncost = { sync = '1ms', disk_ban
 fn a_window_waits_for_snapshots_and_a_small_budget_leaves_the_slo_undecided() {
     let ran = Ran::of(SNAPSHOTS, &[]);
     assert!(ran.code == 4 && ran.median("/response_ns/p99") > 500e6, "{}", ran.document["answer"]);
+    let window = |ran: &Ran| ran.median("/window_ns");
+    let rough = Ran::of(SNAPSHOTS, &["precision=0.2"]);
+    assert!(rough.code == 4 && 2.0 * window(&rough) > window(&ran), "{} ns", window(&rough));
     let hurried = Ran::of(SNAPSHOTS, &["budget=50ms"]);
     assert!(hurried.code == i32::from(UNDECIDED) && hurried.is_undecided(), "{}", hurried.document["answer"]);
 }

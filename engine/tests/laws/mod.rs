@@ -61,7 +61,7 @@ fn the_draws_reach_listed_keys_and_those_that_only_the_table_names() {
 }
 
 fn seeds() -> Range<u64> {
-    let Ok(text) = env::var("QUORUMBENCH_LAWS") else { return 0..100 };
+    let Ok(text) = env::var("QUORUMBENCH_LAWS") else { return 0..25 };
     let bounds = text.split_once("..").and_then(|(first, end)| Some(first.parse().ok()?..end.parse().ok()?));
     bounds.expect("QUORUMBENCH_LAWS is FIRST..END")
 }

@@ -46,7 +46,7 @@ pub struct Findings {
     pub(super) not_measured: Vec<MetricName>,
     /// True if one of them is the latency of a closed loop whose load the run has chosen.
     #[serde(skip)]
-    pub(super) lacks_own_queue: bool,
+    pub(super) has_saturating_loop: bool,
     pub(super) slo: Option<Slo>,
     /// The values of each metric, the main one first.
     pub(super) metrics: Vec<Values>,

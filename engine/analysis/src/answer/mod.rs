@@ -84,7 +84,8 @@ impl Answer {
         let is_absent = |metric: &&Metric| !metrics.contains(metric) && !is_replaced(metric) && !parts.is_empty();
         let absent = question.metrics.iter().filter(is_absent);
         let lines = || groups.iter().flat_map(|group| &group.points).flat_map(|point| &point.lines);
-        let lacks_own_queue = absent.clone().any(|metric| lines().any(|line| is_latency_of_saturation(line, *metric)));
+        let has_saturating_loop =
+            absent.clone().any(|metric| lines().any(|line| is_latency_of_saturation(line, *metric)));
         let not_measured = absent.copied().map(MetricName).collect();
         metrics.extend(limits.into_iter().flat_map(Limits::metrics));
 
@@ -124,7 +125,7 @@ impl Answer {
             faults_were_harmless: groups.iter().any(problems::has_harmless_faults),
             faults_kept_p99: groups.iter().any(|it| problems::has_harmless_faults(it) && problems::keeps_p99(it)),
             not_measured,
-            lacks_own_queue,
+            has_saturating_loop,
             slo,
             metrics: values::of(&groups, &compared, &question, &best),
             basis: basis::of(run, &groups, &compared, !what_matters.is_empty()),

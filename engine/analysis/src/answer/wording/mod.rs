@@ -109,7 +109,7 @@ fn problems(findings: &Findings) -> [Vec<Entry>; 2] {
     }
     let absent: Vec<String> = findings.not_measured.iter().map(|metric| metric.0.as_absent()).collect();
     if !absent.is_empty() {
-        let why = if findings.lacks_own_queue { format!(" ({SATURATING})") } else { String::new() };
+        let why = if findings.has_saturating_loop { format!(" ({SATURATING})") } else { String::new() };
         grave.push(Entry::main(format!("Not measured at any point: {}{why}.", joined(&absent, "and"))));
     }
     [grave, others]

@@ -48,8 +48,9 @@ impl Goal {
         !self.limits.is_empty() && !self.is_rough()
     }
 
+    /// Returns whether the results only need to be approximate. Those that decide an SLO never are.
     pub(super) fn is_rough(&self) -> bool {
-        self.precision >= MIN_ROUGH_PRECISION
+        self.precision >= MIN_ROUGH_PRECISION && self.limits.iter().all(|limit| limit.value.is_none())
     }
 
     /// Returns the latencies of a point that must settle, and the throughput of a closed loop.
