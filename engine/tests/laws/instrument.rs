@@ -14,6 +14,8 @@ use crate::support::desk::Desk;
 use crate::support::random_configs::pick;
 use crate::support::set_arguments;
 
+const DOWNTIME: &str = "/faults/0/gap_ns";
+
 struct Ran {
     code: i32,
     document: Json,
@@ -35,6 +37,16 @@ impl Ran {
         let mut values: Vec<f64> = self.lines().iter().map(|line| number(line, place)).collect();
         values.sort_by(f64::total_cmp);
         values[values.len() / 2]
+    }
+
+    /// Returns the range in which a result is known to lie. A simulation settles to within `run.precision`, except for the downtime:
+    /// each election takes another time, so that has the interval of its repetitions.
+    fn interval(&self, place: &str) -> [f64; 2] {
+        const PRECISION: f64 = 0.05;
+        if place == DOWNTIME {
+            return [0, 1].map(|end| number(&self.document, &format!("/findings/metrics/0/rows/0/values/0/interval/{end}")));
+        }
+        [1.0 - PRECISION, 1.0 + PRECISION].map(|factor| factor * self.median(place))
     }
 
     fn is_undecided(&self) -> bool {
@@ -61,12 +73,10 @@ impl Ran {
 
     /// Runs the config again with ten times the time and the room. Describes the difference in these results, or in the verdict.
     fn difference(&self, config: &str, places: &[&str]) -> Option<String> {
-        // Each of the two runs is within `run.precision`.
-        const MAX_DIFFERENCE: f64 = 0.1;
         let set = self.ten_times(config);
         let generous = Self::of(config, &set.iter().map(String::as_str).collect::<Vec<_>>());
-        let values: Vec<_> = places.iter().map(|place| [self, &generous].map(|ran| ran.median(place))).collect();
-        let differs = values.iter().any(|[own, other]| (own / other - 1.0).abs() > MAX_DIFFERENCE);
+        let values: Vec<_> = places.iter().map(|place| [self, &generous].map(|ran| ran.interval(place))).collect();
+        let differs = values.iter().any(|[own, other]| own[0] > other[1] || other[0] > own[1]);
         (differs || self.code != generous.code)
             .then(|| format!("{config}{set:?}: {values:?}, exit codes {} and {}", self.code, generous.code))
     }
@@ -96,7 +106,7 @@ fn draw(seed: u64) -> (String, &'static [&'static str]) {
         1 => {
             let limit = pick(prng, &["1s", "5s"]);
             let fault = "faults = [{ at = '1s', kind = 'kill', for = 'auto' }]";
-            (format!("load.rate = {rate}\nquestion.slo = 'downtime<{limit}'\n{fault}"), &["/faults/0/gap_ns"])
+            (format!("load.rate = {rate}\nquestion.slo = 'downtime<{limit}'\n{fault}"), &[DOWNTIME])
         }
         _ => {
             let limit = pick(prng, &["10ms", "50ms", "300ms"]);
