@@ -63,7 +63,8 @@ for name; do
     case $name in
         postgres) quicker=(--set ttl=20 --set loop_wait=2 --set retry_timeout=8) unsafe=(synchronous_commit=off:{unreplicated,unsynced}) ;;
         mongodb) quicker=() unsafe=(w=1:unreplicated) ;;
-        valkey) quicker=() unsafe=(wait=0:unreplicated) ;;
+        valkey) quicker=(--set valkey.pipeline=4) unsafe=(wait=0:unreplicated) ;;
+        valkey-cluster) quicker=(--set replicas=9) unsafe=(wait=0:unreplicated) ;;
         *) quicker=() unsafe=() ;;
     esac
     "$program" run failover.toml --system "$name" --check --quiet --out "$name" "${quicker[@]}" &
@@ -79,7 +80,7 @@ for name; do
         fail "$name failed its trial, or elected no new leader"
     fi
     $tests_unsafe || continue
-    "$program" run steady.toml --system "$name" --quiet --out guarded --set rate=1 --set until_answered=300 &>/dev/null &
+    "$program" run steady.toml --system "$name" --quiet --out guarded --set rate=1 --set until_answered=300 "${quicker[@]}" &>/dev/null &
     run=$!
     until refuses_strangers "$name"; do
         [ -d "/proc/$run" ] || fail "$name has asked no client for its password"
@@ -95,7 +96,7 @@ for name; do
     fi
     for each in "${unsafe[@]}"; do
         setting=$name.${each%:*}
-        [ -d "$setting" ] || "$program" run steady.toml --system "$name" --quiet --out "$setting" --set "$setting"
+        [ -d "$setting" ] || "$program" run steady.toml --system "$name" --quiet --out "$setting" --set "$setting" "${quicker[@]}"
         grep -q "\"${each#*:}:" "$setting"/*/points.jsonl || fail "$setting lacks the warning ${each#*:}"
     done
 done

@@ -5,7 +5,7 @@ use std::fs;
 use std::path::Path;
 
 use bytes::BytesMut;
-use quorumbench_cli::fuzzing::{described_session, is_history, is_printed, is_slot, is_trace};
+use quorumbench_cli::fuzzing::{described_session, is_connection_string, is_history, is_printed, is_slot, is_trace};
 use quorumbench_cli::tune::{RunKind, Slo};
 use quorumbench_config::spec::Spec;
 use quorumbench_harness::results::decode_histogram;
@@ -37,6 +37,8 @@ pub const PARSERS: &[Parser] = &[
     (r#"{"axes": {"a": 1}, "window_ns": 1e9, "response_ns": [1000, 2000], "errors": 1}"#, |bytes| {
         is_printed(&text(bytes))
     }),
+    ("mongodb://u:p%40@a:1,[::1]/d?tls=true&w=1", |bytes| is_connection_string(&text(bytes))),
+    (r"host=a,b port=1,2 password='x \' y' sslmode=require", |bytes| is_connection_string(&text(bytes))),
     (LOG, is_log),
     (DATA_JS, |bytes| is_history(&text(bytes))),
     (FIO_TEXT, |bytes| with_file("sync", "fio.txt", bytes)),

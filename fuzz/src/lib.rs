@@ -1,5 +1,6 @@
 //! Fuzz targets, one module for each. The crates' tests also run this code, without a fuzzer.
 
+pub mod databases;
 pub mod described;
 pub mod frames;
 pub mod framing;

@@ -35,8 +35,8 @@ BOUNDS = {
     "valkey": {"log": 2, "memory": 2},
     "consul": {"log": 8, "memory": 25},
 }
-# With the pools of `system-drill`. Behind one address, MongoDB gets twice as many, since each has its own monitor.
-MAX_CONNECTIONS = {"postgres": 10, "mongodb": 14, "valkey": 10, "consul": 18}
+# With the pools of `system-drill`.
+MAX_CONNECTIONS = {"postgres": 10, "mongodb": 10, "valkey": 10, "consul": 18}
 # A Sentinel takes over half of this time to demote the old primary.
 RECOVERY_S = 20
 PAUSE_S = 0.01
@@ -127,7 +127,7 @@ class Operator:
         require(0 < connections <= MAX_CONNECTIONS[name], f"its bound is {MAX_CONNECTIONS[name]} connections")
 
     def stall_commits(self, cluster: Postgres) -> None:
-        """Makes each commit wait for a standby that does not exist. Its backend outlives the driver's timeout."""
+        """Makes each commit wait for a standby that does not exist. A client that gave such a commit up would leave its backend behind."""
         with self.leaving_nothing():
             run = self.start("--until-stopped")
             self.await_writes()
@@ -200,7 +200,7 @@ class Operator:
             f"{self.cluster.name}: began {delay_s:.2f} s after the action; waited {wait_s:.2f} s, own client {own_wait_s:.2f} s"
         )
         print(f"{self.cluster.name}: lost the writes of {loss_s:.2f} s, own client {own_loss_s:.2f} s")
-        require(code == (5 if lost_at else 0), f"the exit code is {code}: {output}")
+        require(code == (5 if fault["lost"] else 0), f"the exit code is {code}: {output}")
         require(-0.1 < delay_s < 1, "the fault began at another time")
         require(abs(wait_s - own_wait_s) < 0.5 and abs(loss_s - own_loss_s) < 0.5, "the two clients disagree")
 

@@ -1,6 +1,6 @@
 """Clusters of the bundled systems as an operator has them: three members on loopback, with TLS, a password and data of their own.
 
-Each has a client that shares no code with quorumbench's drivers.
+Each has a client that shares no code with quorumbench's.
 """
 
 from __future__ import annotations
@@ -24,6 +24,7 @@ from typing import Any, TypeVar
 import psycopg
 from pymongo import MongoClient
 from valkey import Valkey
+from valkey.cluster import ValkeyCluster
 from valkey.sentinel import Sentinel
 
 HOST = "127.0.0.1"
@@ -316,13 +317,82 @@ class ValkeySentinel(RunningCluster):
         retry(lambda: self.sentinel.sentinels[0].sentinel_failover("own"))
 
     def put(self, key: str) -> None:
-        self.client.set(key, "")
+        # Like the run's client, this one follows a promotion at once. The library would stay with the old primary.
+        next(server for server in reversed(self.servers) if server.role()[0] == "master").set(key, "")
 
     def contents(self) -> set[str]:
         return set(self.client.keys())
 
     def usage(self) -> dict[str, int]:
         info = self.client.info()
+        return {"log": info["aof_current_size"], "memory": info["used_memory"]}
+
+
+class ValkeyShards(RunningCluster):
+    """Three primaries with a replica each, of which the run is given one node."""
+
+    name = "valkey"
+    user = "app"
+
+    def start(self) -> None:
+        ports = free_ports(12)
+        self.ports = ports[:6]
+        shared = f"bind {HOST}\nport 0\ntls-replication yes\ntls-cluster yes\ntls-ca-cert-file {self.ca}\n"
+        shared += f"tls-cert-file {self.cert}\ntls-key-file {self.key}\nrequirepass operator\nmasterauth operator\n"
+        shared += f"user app on >{PASSWORD} ~quorumbench-* +get +set +del +info +asking +cluster|nodes\n"
+        shared += 'save ""\nappendonly yes\nrepl-diskless-sync-delay 0\ncluster-enabled yes\n'
+        for member, port in enumerate(self.ports):
+            (self.folder / f"m{member}").mkdir()
+            own = f"tls-port {port}\ncluster-port {ports[6 + member]}\ndir m{member}\n"
+            (self.folder / f"m{member}.conf").write_text(shared + own)
+            self.spawn("valkey-server", f"./m{member}.conf")
+        access: dict[str, Any] = {
+            "ssl": True,
+            "ssl_ca_certs": self.ca,
+            "ssl_certfile": self.cert,
+            "ssl_keyfile": self.key,
+        }
+        access |= {"password": "operator", "decode_responses": True}
+        self.servers: list[Any] = [Valkey(HOST, port, **access) for port in self.ports]
+        retry(lambda: all(server.ping() for server in self.servers))
+        self.manage("create", *(f"{HOST}:{port}" for port in self.ports), "--cluster-replicas", "1")
+        retry(lambda: all(server.info().get("master_link_status") == "up" for server in self.servers[3:]))
+        retry(lambda: all(server.cluster("info")["cluster_state"] == "ok" for server in self.servers))
+        cluster_class: Any = ValkeyCluster
+        self.client = cluster_class(HOST, self.ports[0], **access)
+
+    def manage(self, *words: str) -> None:
+        tls = ["--tls", "--cacert", self.ca, "--cert", self.cert, "--key", self.key]
+        command = ["valkey-cli", *tls, "-a", "operator", "--cluster", *words, "--cluster-yes"]
+        subprocess.run(command, check=True, capture_output=True)
+
+    def endpoints(self) -> list[int]:
+        return self.ports[:1]
+
+    def switch_over(self) -> None:
+        """Promotes a replica, and moves slots to it, so that commands meet MOVED and ASK."""
+        promoted = self.servers[3]
+        promoted.execute_command("CLUSTER FAILOVER")
+        retry(lambda: promoted.role()[0] == "master")
+        moves = [
+            "--cluster-from",
+            "all",
+            "--cluster-to",
+            promoted.execute_command("CLUSTER MYID"),
+            "--cluster-slots",
+            "2000",
+        ]
+        time.sleep(2)
+        self.manage("reshard", f"{HOST}:{self.ports[3]}", *moves)
+
+    def put(self, key: str) -> None:
+        self.client.set(key, "")
+
+    def contents(self) -> set[str]:
+        return {key for server in self.servers if server.role()[0] == "master" for key in server.scan_iter(count=9999)}
+
+    def usage(self) -> dict[str, int]:
+        info = self.servers[0].info()
         return {"log": info["aof_current_size"], "memory": info["used_memory"]}
 
 
@@ -400,4 +470,4 @@ class Consul(RunningCluster):
         }
 
 
-CLUSTERS: list[type[RunningCluster]] = [Postgres, MongoDb, ValkeySentinel, Consul]
+CLUSTERS: list[type[RunningCluster]] = [Postgres, MongoDb, ValkeySentinel, ValkeyShards, Consul]

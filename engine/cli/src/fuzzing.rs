@@ -3,7 +3,7 @@
 use quorumbench_analysis::history::imported;
 use quorumbench_config::spec::{ExperimentKind, Point};
 use quorumbench_protocols::Frame;
-pub use quorumbench_systems::fuzzing::{described_session, sessions};
+pub use quorumbench_systems::fuzzing::{described_session, is_connection_string, sessions};
 
 use crate::run::external::{objects, printed};
 

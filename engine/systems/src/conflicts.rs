@@ -52,7 +52,7 @@ pub(crate) fn preflight(point: &Point) -> Result<(), String> {
         None => Ok(()),
         Some(info) if point.is_attached() => {
             tls_of(point)?;
-            match info.description.filter(|description| description.has_text_protocol()) {
+            match info.description.filter(|description| description.has_own_wire()) {
                 Some(description) => description.check_password(point)?,
                 None => drop(etcd::login(&point.settings)?),
             }

@@ -7,6 +7,7 @@ use quorumbench_config::spec::{DescriptionFile, Point, Spec};
 use super::adapter::{System as _, SystemSession, SystemSettings};
 use super::described;
 use super::described::commands::sample_settings;
+use super::described::database::connection_string::ConnectionString;
 use super::info::SystemInfo;
 
 /// Returns a session of each kind that the point's system has.
@@ -17,6 +18,11 @@ pub fn sessions(point: &Point) -> Vec<Box<dyn SystemSession>> {
     [info.adapter.session(&settings), info.adapter.status_session(&settings)].into_iter().chain(questions).collect()
 }
 
+/// Returns whether a text is a valid connection string. One that would ask a name server counts as invalid.
+pub fn is_connection_string(text: &str) -> bool {
+    !text.to_ascii_lowercase().contains("+srv") && ConnectionString::parse(text).is_ok()
+}
+
 /// Returns a session with the first member of a described system; `None` if the description is invalid.
 pub fn described_session(text: &str) -> Option<Box<dyn SystemSession>> {
     static POINT: LazyLock<Point> =
@@ -25,5 +31,5 @@ pub fn described_session(text: &str) -> Option<Box<dyn SystemSession>> {
     let (description, _) =
         described::parse::parse(&DescriptionFile { path: "fuzz.toml".into(), text: text.into() }).ok()?;
     description.sample_commands(&POINT);
-    Some(description.session(&settings))
+    Some(description.session(&description.with_defaults(settings)))
 }

@@ -4,9 +4,9 @@
 //!
 //! | place | content |
 //! |---|---|
-//! | `adapter/` | the contract that a system implements ([`System`], [`SystemSession`]), and the connections to its members |
+//! | `adapter/` | the contract that a system implements ([`System`], [`SystemSession`]), and the connections to its members: single ones, pools, and routers over the shards of a cluster |
 //! | `etcd/`, `zookeeper/` | the built-in adapters |
-//! | `described/` | a system that a TOML file describes: that file's parser (`parse.rs`), its commands (`commands.rs`, `programs.rs`), its rules for a running cluster (`running.rs`), the wire protocols (`lines.rs`, `http/`), and its own `warnings.rs` |
+//! | `described/` | a system that a TOML file describes: that file's parser (`parse.rs`), its commands (`commands.rs`, `programs.rs`), its rules for a running cluster (`running.rs`), the wire protocols (`lines.rs`, `http/`, `database/`), and its own `warnings.rs` |
 //! | `cluster/` | starts the members (`members.rs`, `formation.rs`) or finds them (`attach.rs`, `removal.rs`), runs their trial (`trial.rs`), warms them up (`warm_up.rs`), injects faults (`faults.rs`), and carries the clients' commands to them (`gateway.rs`) |
 //! | the other files | the rules, results and check that all systems share |
 //!

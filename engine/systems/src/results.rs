@@ -158,7 +158,7 @@ fn findings(point: &Point, measured: &Measured, check: bool) -> Result<Option<Fi
         began_at: report.began_at.map(|at| humantime::format_rfc3339_millis(at).to_string()),
         last_error: report.retried_error.as_deref(),
         routing: point.routing().name(),
-        members: if point.has_driver() { BTreeMap::new() } else { drill::members(report) },
+        members: drill::members(report),
         elections: drill::elections(report),
         allowance: report.allowance.as_ref(),
         warm_up: report.warm_up.map(|it| WarmUpLine { requests: it.requests, length_ns: it.took.as_nanos() as u64 }),

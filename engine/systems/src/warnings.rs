@@ -101,7 +101,7 @@ fn proxied(point: &Point, report: &SystemReport) -> Option<String> {
 }
 
 fn role_unknown(point: &Point, report: &SystemReport) -> Option<String> {
-    let text = if point.has_text_protocol() {
+    let text = if point.has_own_wire() {
         "the description cannot tell the leader of a running cluster, so elections are unseen, and writes may have taken one \
          more round trip"
     } else {

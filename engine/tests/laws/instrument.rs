@@ -44,7 +44,8 @@ impl Ran {
     fn interval(&self, place: &str) -> [f64; 2] {
         const PRECISION: f64 = 0.05;
         if place == DOWNTIME {
-            return [0, 1].map(|end| number(&self.document, &format!("/findings/metrics/0/rows/0/values/0/interval/{end}")));
+            return [0, 1]
+                .map(|end| number(&self.document, &format!("/findings/metrics/0/rows/0/values/0/interval/{end}")));
         }
         [1.0 - PRECISION, 1.0 + PRECISION].map(|factor| factor * self.median(place))
     }

@@ -3,6 +3,8 @@
 
 use quorumbench_protocols::Prng;
 
+#[path = "../../../fuzz/src/databases.rs"]
+mod databases;
 #[path = "../../../fuzz/src/described.rs"]
 mod described;
 #[path = "../../../fuzz/src/frames.rs"]
@@ -42,6 +44,13 @@ fn no_reply_stops_a_session() {
 fn no_reply_stops_the_session_of_a_described_system() {
     let mut prng = Prng::new(4);
     let replies: usize = (0..2048_u32).map(|round| described::receive(&bytes(&mut prng, round as u8, 60))).sum();
+    assert!(replies > 200, "{replies}");
+}
+
+#[test]
+fn no_reply_stops_the_session_of_a_database() {
+    let mut prng = Prng::new(5);
+    let replies: usize = (0..2048_u32).map(|round| databases::receive(&bytes(&mut prng, round as u8, 60))).sum();
     assert!(replies > 200, "{replies}");
 }
 

@@ -4,7 +4,7 @@ use std::fs;
 
 use crate::support::desk::{Desk, Said, fails};
 
-const SYSTEMS: [&str; 4] = ["postgres", "mongodb", "valkey", "consul"];
+const SYSTEMS: [&str; 5] = ["postgres", "mongodb", "valkey", "valkey-cluster", "consul"];
 
 /// Runs the program on a machine that has no other.
 fn run_bare(desk: &Desk, arguments: &[&str]) -> Said {
@@ -46,7 +46,7 @@ fn a_copy_replaces_no_file_that_was_changed() {
     fs::write(desk.path("lines.py"), "mine").expect("written");
     fails(&desk.run(&["list", "valkey", "--copy", "."]), 1, &["lines.py exists"]);
     assert!(!desk.path("valkey.toml").exists());
-    fails(&desk.run(&["list", "failover", "--copy", "."]), 2, &["postgres, mongodb, valkey or consul"]);
+    fails(&desk.run(&["list", "failover", "--copy", "."]), 2, &["postgres, mongodb, valkey, valkey-cluster or consul"]);
 }
 
 #[test]
@@ -59,6 +59,45 @@ fn a_name_is_the_bundled_system_unless_a_description_has_it() {
     fs::write(desk.path("consul"), "name = 'a'\ndurability = 'none'\nstart = ['mine', '{client}']").expect("written");
     assert!(plan("consul").out.contains("member 0: mine"));
     fails(&plan("postgresql"), 2, &["the bundled systems are postgres"]);
+}
+
+#[test]
+fn a_drill_needs_no_other_program_and_takes_a_connection_string_without_showing_its_password() {
+    let desk = Desk::new("");
+    for (system, url, expected) in [
+        ("postgres", "postgresql://app:hunter2@localhost/shop?sslmode=disable", "localhost:5432"),
+        ("mongodb", "mongodb://app:hunter2@localhost:7,localhost/shop", "localhost:7, localhost:27017"),
+        ("valkey", "redis://:hunter2@localhost", "localhost:6379"),
+    ] {
+        let plan = |endpoints: &str| -> Said {
+            let set = format!("{system}.endpoints={endpoints}");
+            let mut command = desk.command(&["run", "system-drill", "--system", system, "--set", &set, "--dry-run"]);
+            command.env("PATH", desk.path("none")).env("QUORUMBENCH_URL", url).output().expect("it runs").into()
+        };
+        let words = |said: &Said| format!("{} {}", said.out, said.err).split_whitespace().collect::<Vec<_>>().join(" ");
+        for said in [plan("env"), plan(&url.replace(":hunter2", "").replace("//@", "//"))] {
+            assert!(
+                said.code == Some(0) && words(&said).contains(expected) && !words(&said).contains("hunter2"),
+                "{said:?}"
+            );
+        }
+        let said = plan(url);
+        assert!(
+            said.code == Some(2) && said.err.contains("QUORUMBENCH_URL") && !said.err.contains("hunter2"),
+            "{said:?}"
+        );
+    }
+}
+
+#[test]
+fn timers_that_patroni_would_change_are_refused() {
+    let desk = Desk::new("");
+    let plan = |more: &[&str]| {
+        let arguments = ["run", "system-failover", "--system", "postgres", "--dry-run", "--set", "postgres.ttl=20"];
+        run_bare(&desk, &[&arguments, more].concat())
+    };
+    fails(&plan(&[]), 2, &["postgres.ttl", "10 + 2 * 10 <= 20"]);
+    assert_eq!(plan(&["--set", "postgres.retry_timeout=5"]).code, Some(0));
 }
 
 #[test]

@@ -5,11 +5,16 @@ use quorumbench_config::spec::{MachineName, Point, Spec};
 /// Returns true if a config is checked without `--check`: it writes to an outside system that has faults, or to a running cluster,
 /// where one may happen at any time. A failover that loses writes would otherwise pass. All points are then checked, so that they
 /// differ only in their axes.
+///
+/// A closed loop that asks for the max throughput of a running cluster is no drill. A history would slow its client down, and could
+/// take gigabytes.
 pub(crate) fn is_implied(spec: &Spec) -> bool {
+    let asks_for_throughput = spec.metrics().iter().any(|metric| metric.name == "throughput");
+    let is_drill = |point: &Point| {
+        point.is_attached() && (point.load.arrival.is_open() || !asks_for_throughput || point.lasts_until_stopped())
+    };
     let may_lose_writes = |point: &Point| {
-        point.cluster.protocol.is_system()
-            && point.load.reads < 1.0
-            && (point.is_attached() || !point.faults().is_empty())
+        point.cluster.protocol.is_system() && point.load.reads < 1.0 && (is_drill(point) || !point.faults().is_empty())
     };
     spec.whole().points().iter().any(may_lose_writes)
 }

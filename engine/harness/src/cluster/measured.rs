@@ -179,6 +179,9 @@ impl Measured {
         let regions = RegionTimes::all(point, &report.nodes);
         let events = control.events(&plan.events);
         let mut recording = report.take_recording(control)?;
+        if let Some((timeline, system)) = recording.timeline.as_mut().zip(report.system.as_mut()) {
+            timeline.waits.append(&mut system.shard_waits);
+        }
         let timeline = recording.timeline.as_deref_mut();
         let fault_reports = timeline.map(|timeline| report.faults(point, plan, window, timeline, &events));
         let trace = report.take_trace();

@@ -306,8 +306,10 @@ fn make_writable(folder: &Path) {
 }
 
 /// The variables with the login for a running cluster: the run's own, and those of the clients of the systems that it knows.
-const LOGIN_VARIABLES: [&str; 8] = [
+const LOGIN_VARIABLES: [&str; 10] = [
     "QUORUMBENCH_PASSWORD",
+    "QUORUMBENCH_SENTINEL_PASSWORD",
+    "QUORUMBENCH_URL",
     "ETCDCTL_USER",
     "ETCDCTL_PASSWORD",
     "PGPASSWORD",

@@ -1,7 +1,7 @@
 //! The address of a member: its text in `endpoints`, its socket address, and the TLS settings that reach it.
 
 use std::fmt;
-use std::io;
+use std::io::{self, Read as _, Write as _};
 use std::net::{IpAddr, SocketAddr, TcpStream, ToSocketAddrs};
 use std::sync::Arc;
 use std::time::Duration;
@@ -17,10 +17,12 @@ pub struct MemberAddress {
     /// The member in messages.
     pub(crate) name: String,
     /// `None` for a member that the run has started.
-    endpoint: Option<WrittenEndpoint>,
+    pub(crate) endpoint: Option<WrittenEndpoint>,
     /// The addresses of its name at the last lookup. The first one is dialled.
     sockets: Arc<Mutex<Vec<SocketAddr>>>,
     pub(crate) tls: Option<(Arc<ClientConfig>, ServerName<'static>)>,
+    /// True if the client must ask for TLS in plain text first, as in `PostgreSQL`.
+    pub(crate) requests_tls: bool,
 }
 
 /// An item of `endpoints`.
@@ -35,7 +37,15 @@ pub struct WrittenEndpoint {
 impl MemberAddress {
     /// Creates the address of a member that never moves.
     pub fn fixed(name: String, socket: SocketAddr) -> Self {
-        Self { name, endpoint: None, sockets: Arc::new(Mutex::new(vec![socket])), tls: None }
+        Self { name, endpoint: None, sockets: Arc::new(Mutex::new(vec![socket])), tls: None, requests_tls: false }
+    }
+
+    /// Returns the address of a node that this member has named, with the same TLS settings. It resolves the host, which may block.
+    pub(crate) fn of_peer(&self, host: &str, port: u16) -> Option<Self> {
+        let endpoint = WrittenEndpoint { is_secure: None, host: ServerName::try_from(host.to_owned()).ok()?, port };
+        let address = endpoint.address(self.tls.as_ref().map(|(config, _)| config));
+        address.resolve();
+        Some(address).filter(|address| address.socket().is_ok())
     }
 
     /// Returns the address to dial.
@@ -87,6 +97,15 @@ impl MemberAddress {
         }
     }
 
+    /// Returns whether a server of `PostgreSQL` says that it has TLS.
+    pub(crate) fn offers_tls(&self) -> io::Result<bool> {
+        let mut stream = TcpStream::connect_timeout(&self.socket()?, CONNECT_PATIENCE)?;
+        stream.set_read_timeout(Some(CONNECT_PATIENCE))?;
+        stream.write_all(&SSL_REQUEST)?;
+        let mut answer = [0];
+        stream.read_exact(&mut answer).map(|()| answer == *b"S")
+    }
+
     /// Returns the address for a connection that does not speak HTTP/2.
     pub(crate) fn without_alpn(&self) -> Self {
         let mut address = self.clone();
@@ -132,9 +151,7 @@ impl WrittenEndpoint {
 
     /// Finds the first address of the host that accepts a connection. If none does, also returns the first error.
     pub fn reach(&self, tls: Option<&Arc<ClientConfig>>) -> (MemberAddress, Option<io::Error>) {
-        let tls = tls.map(|config| (config.clone(), self.host.clone()));
-        let address =
-            MemberAddress { name: self.to_string(), endpoint: Some(self.clone()), sockets: Arc::default(), tls };
+        let address = self.address(tls);
         let found = match self.resolve() {
             Ok(found) => found,
             Err(error) => return (address, Some(error)),
@@ -151,6 +168,17 @@ impl WrittenEndpoint {
         (address, first_error)
     }
 
+    fn address(&self, tls: Option<&Arc<ClientConfig>>) -> MemberAddress {
+        let tls = tls.map(|config| (config.clone(), self.host.clone()));
+        MemberAddress {
+            name: self.to_string(),
+            endpoint: Some(self.clone()),
+            sockets: Arc::default(),
+            tls,
+            requests_tls: false,
+        }
+    }
+
     fn resolve(&self) -> io::Result<Vec<SocketAddr>> {
         Ok((&*self.host.to_str(), self.port).to_socket_addrs()?.collect())
     }
@@ -163,6 +191,8 @@ impl fmt::Display for WrittenEndpoint {
     }
 }
 
+/// The message by which a client of `PostgreSQL` asks for TLS. The answer is `S` or `N`.
+pub(super) const SSL_REQUEST: [u8; 8] = [0, 0, 0, 8, 4, 0xd2, 0x16, 0x2f];
 const CONNECT_PATIENCE: Duration = Duration::from_secs(5);
 
 #[cfg(test)]

@@ -2,6 +2,7 @@
 
 use std::io::{self, ErrorKind};
 use std::net::SocketAddr;
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use rustix::event::{PollFd, Timespec, poll};
@@ -9,7 +10,9 @@ use rustix::io::Errno;
 
 use super::address::MemberAddress;
 use super::pool::{NewSession, Pool, PoolSize};
+use super::router::{NewSessions, Router};
 use super::stream::Stream;
+use super::topology::Directory;
 use super::{SystemReply, SystemRequest, SystemSession};
 
 /// A connection to a member. After an error it is of no more use, but its replies are still valid.
@@ -18,6 +21,7 @@ pub(crate) struct MemberConnection(Channel);
 enum Channel {
     Stream(Box<Stream>),
     Pool(Box<Pool>),
+    Router(Box<Router>),
 }
 
 impl MemberConnection {
@@ -31,30 +35,55 @@ impl MemberConnection {
         Ok(Self(Channel::Pool(Box::new(Pool::open(address, new_session, size)?))))
     }
 
+    /// Begins to connect to the primaries that a directory names, each with a pool of this size.
+    pub(crate) fn open_router(
+        directory: Arc<Directory>,
+        new_sessions: NewSessions,
+        size: PoolSize,
+    ) -> io::Result<Self> {
+        Ok(Self(Channel::Router(Box::new(Router::open(directory, new_sessions, size)?))))
+    }
+
     /// Takes a request, which leaves with the next turn.
     pub(crate) fn request(&mut self, id: u64, request: SystemRequest<'_>) {
         match &mut self.0 {
             Channel::Stream(stream) => stream.request(id, request),
             Channel::Pool(pool) => pool.request(id, request),
+            Channel::Router(router) => router.request(id, request),
         }
     }
 
     /// Returns whether each open request takes a connection of its own, which [`cancel`](Self::cancel) frees.
     pub(crate) fn is_pool(&self) -> bool {
-        matches!(self.0, Channel::Pool(_))
+        self.stream().is_none()
     }
 
     /// Gives up a request. A single stream may still get its reply.
     pub(crate) fn cancel(&mut self, id: u64) {
-        if let Channel::Pool(pool) = &mut self.0 {
-            pool.cancel(id);
+        match &mut self.0 {
+            Channel::Stream(_) => {}
+            Channel::Pool(pool) => pool.cancel(id),
+            Channel::Router(router) => router.cancel(id),
+        }
+    }
+
+    /// Takes back the requests that still wait for a connection, and returns their ids.
+    pub(crate) fn withdraw(&mut self) -> Vec<u64> {
+        match &mut self.0 {
+            Channel::Stream(_) => Vec::new(),
+            Channel::Pool(pool) => pool.withdraw(),
+            Channel::Router(router) => router.withdraw(),
         }
     }
 
     /// Returns the time until the connection needs a turn without any event, or `limit` if that is shorter.
     pub(crate) fn time_to_turn(&self, limit: Duration) -> Duration {
-        let Channel::Pool(pool) = &self.0 else { return limit };
-        pool.deadline().map_or(limit, |at| at.saturating_duration_since(Instant::now()).min(limit))
+        let deadline = match &self.0 {
+            Channel::Stream(_) => None,
+            Channel::Pool(pool) => pool.deadline(),
+            Channel::Router(router) => router.deadline(),
+        };
+        deadline.map_or(limit, |at| at.saturating_duration_since(Instant::now()).min(limit))
     }
 
     /// Waits until the connection needs a turn, and no longer than a moment.
@@ -67,6 +96,7 @@ impl MemberConnection {
         match &mut self.0 {
             Channel::Stream(stream) => stream.turn(is_readable),
             Channel::Pool(pool) => pool.turn(is_readable),
+            Channel::Router(router) => router.turn(is_readable),
         }
     }
 
@@ -75,6 +105,7 @@ impl MemberConnection {
         match &mut self.0 {
             Channel::Stream(stream) => stream.replies(),
             Channel::Pool(pool) => &mut pool.replies,
+            Channel::Router(router) => &mut router.replies,
         }
     }
 
@@ -122,14 +153,16 @@ impl MemberConnection {
     pub(crate) fn gives_up_after(&mut self, silence: Duration) -> bool {
         match &mut self.0 {
             Channel::Stream(stream) => stream.gives_up_after(silence),
-            Channel::Pool(_) => false,
+            Channel::Pool(_) | Channel::Router(_) => false,
         }
     }
 
-    pub(crate) fn peer(&self) -> SocketAddr {
+    /// Returns `None` for a router, which has many.
+    pub(crate) fn peer(&self) -> Option<SocketAddr> {
         match &self.0 {
-            Channel::Stream(stream) => stream.peer(),
-            Channel::Pool(pool) => pool.peer,
+            Channel::Stream(stream) => Some(stream.peer()),
+            Channel::Pool(pool) => Some(pool.peer),
+            Channel::Router(_) => None,
         }
     }
 
@@ -143,6 +176,7 @@ impl MemberConnection {
         match &self.0 {
             Channel::Stream(stream) => stream.is_ready(),
             Channel::Pool(pool) => pool.is_ready(),
+            Channel::Router(router) => router.is_ready(),
         }
     }
 
@@ -150,7 +184,8 @@ impl MemberConnection {
     pub(crate) fn max_open(&self) -> Option<usize> {
         match &self.0 {
             Channel::Stream(stream) => stream.max_open(),
-            Channel::Pool(pool) => Some(pool.size()),
+            Channel::Pool(pool) => Some(pool.max_open()),
+            Channel::Router(router) => Some(router.max_open()),
         }
     }
 
@@ -159,6 +194,7 @@ impl MemberConnection {
         match &self.0 {
             Channel::Stream(stream) => stream.interest(),
             Channel::Pool(pool) => pool.interest(),
+            Channel::Router(router) => router.interest(),
         }
     }
 

@@ -1,7 +1,5 @@
 //! The keys of a run in a system, and an estimate of all that a point adds to a member.
 
-use std::fmt::Write as _;
-
 use quorumbench_config::spec::{OperationKind, Point, Run};
 use rustc_hash::FxHashMap;
 
@@ -61,7 +59,11 @@ impl KeyLayout {
     /// Keys are spread evenly over the prefixes, so with uniform keys each prefix gets the same share of the writes.
     pub(crate) fn write_path(&self, key: u64, path: &mut String) {
         path.clone_from(&self.prefix);
-        let _ = if self.folders > 1 { write!(path, "{}/{key}", key % self.folders) } else { write!(path, "{key}") };
+        if self.folders > 1 {
+            path.push_str(itoa::Buffer::new().format(key % self.folders));
+            path.push('/');
+        }
+        path.push_str(itoa::Buffer::new().format(key));
     }
 
     pub(crate) fn path(&self, key: u64) -> String {
@@ -142,9 +144,9 @@ impl Growth {
     }
 }
 
-/// Estimates the growth of a member's disk by a write. Key and value count twice, because pages may be half empty.
+/// Estimates the growth of a member's disk by a write.
 pub(crate) fn write_bytes(point: &Point, value_bytes: usize) -> u64 {
-    RECORD_BYTES + 2 * (point.chroot().len() + KEY_BYTES + value_bytes) as u64
+    RECORD_BYTES + DISK_COPIES * (point.chroot().len() + KEY_BYTES + value_bytes) as u64
 }
 
 /// Describes so many writes of a point's mean size.
@@ -157,6 +159,8 @@ pub(crate) fn logged_writes(point: &Point, created_keys: u64, writes: u64) -> Lo
     }
 }
 
+/// Key and value count twice on a disk, because pages may be half empty.
+pub(crate) const DISK_COPIES: u64 = 2;
 /// Bytes that a member keeps in memory for a key, besides its value.
 pub(crate) const NODE_BYTES: u64 = 512;
 /// The most memory that open requests take in a member of a user's cluster, unless `max_open_bytes` is set.

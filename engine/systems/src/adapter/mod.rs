@@ -20,6 +20,7 @@ use serde::{Deserialize, Serialize};
 use crate::adapter::address::WrittenEndpoint;
 use crate::adapter::identity::Identity;
 use crate::adapter::keys::PLAINTEXT_PASSWORD;
+use crate::adapter::topology::Topology;
 
 pub(crate) mod address;
 pub(crate) mod connection;
@@ -29,9 +30,11 @@ pub(crate) mod keys;
 pub(crate) mod log;
 pub(crate) mod memory;
 pub(crate) mod pool;
+pub(crate) mod router;
 pub(crate) mod secret;
 mod stream;
 pub(crate) mod tls;
+pub(crate) mod topology;
 pub(crate) mod values;
 
 /// The adapter of a system.
@@ -148,6 +151,7 @@ pub enum SystemRequest<'a> {
 /// A member's reply.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
+#[expect(clippy::large_enum_variant, reason = "programs construct `Status`, so it cannot be boxed")]
 pub enum SystemReply {
     /// The write or the removal is committed.
     Done,
@@ -180,6 +184,13 @@ pub enum SystemReply {
     Compacted,
     /// A watched key was written, and has this version.
     Changed(String, u64),
+    /// Like `Refused`, because another node of a sharded cluster has the key.
+    Redirected {
+        /// That node, as `HOST:PORT`.
+        node: String,
+        /// False if only this request is to go there, while the key's slot is being moved.
+        is_for_good: bool,
+    },
 }
 
 impl SystemReply {
@@ -188,8 +199,14 @@ impl SystemReply {
         match self {
             Self::Refused(why) | Self::Unknown(why) | Self::Retry(why) => Some(why),
             Self::LoginExpired => Some("the authentication token has expired"),
+            Self::Redirected { .. } => Some("another node has the key"),
             _ => None,
         }
+    }
+
+    /// Returns whether it is an error of a request that certainly had no effect.
+    pub(crate) fn is_refusal(&self) -> bool {
+        matches!(self, Self::Refused(_) | Self::LoginExpired | Self::Redirected { .. })
     }
 
     /// Returns the reply as a system without versions gives it, and the version.
@@ -235,8 +252,30 @@ pub struct MemberStatus {
     /// The part of those bytes that is not in free pages.
     pub(crate) used_bytes: Option<u64>,
     pub(crate) quota_bytes: Option<u64>,
+    /// `None` unless it evicts keys at a limit on its memory.
+    pub(crate) memory: Option<MemoryUse>,
+    /// `None` unless the run must count its terms.
+    pub(crate) replication: Option<Replication>,
+    /// `None` unless it is a node of a sharded cluster, or a Sentinel.
+    pub(crate) topology: Option<Box<Topology>>,
     /// The response of a described system, quoted for messages.
     pub response: String,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct MemoryUse {
+    pub(crate) used_bytes: u64,
+    pub(crate) max_bytes: u64,
+}
+
+/// The state of a server that replicates without terms.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Replication {
+    /// A hash of the id of its history, which a primary draws anew when it is promoted or restarted.
+    pub(crate) id: u64,
+    pub(crate) is_replica: bool,
+    /// The replicas that are connected to it.
+    pub(crate) replicas: u64,
 }
 
 /// The settings of a point that concern its system.
@@ -263,6 +302,10 @@ pub struct SystemSettings {
     pub origin: String,
     /// True if the session is to behave as the system's own client does: it waits for a leader, and has that client's timeouts.
     pub(crate) is_native: bool,
+    /// True if each command of the session is for a slot that its node is importing.
+    pub(crate) is_asking: bool,
+    /// `reads.followers`.
+    pub(crate) reads_at_followers: bool,
     /// The id of the member that a session is for.
     pub member: usize,
     /// The addresses of the members that the run has started.
@@ -351,6 +394,8 @@ impl SystemSettings {
             root: point.root(),
             origin: String::new(),
             is_native: false,
+            is_asking: false,
+            reads_at_followers: point.reads.followers,
             member: 0,
             cluster: Vec::new(),
             further_ports: Vec::new(),

@@ -1,6 +1,6 @@
-//! A pool of connections to one member, each with at most one open request, as HTTP/1.1 needs it.
+//! A pool of connections to one member, each with one open request, or with several if they are pipelined.
 //!
-//! A connection that adds to the pool begins with a status request. Its reply shows that the server has accepted the connection, and
+//! A connection that adds to the pool begins with a login, or else with a status request. Its reply shows that the server has accepted the connection, and
 //! not only the kernel; so no command is lost on a connection that the server closes at once. One that replaces another needs none.
 //!
 //! A server with a full listen backlog drops the SYN, and the kernel repeats that only after a second. So few connections open at a
@@ -20,20 +20,23 @@ use rustix::io::Errno;
 use super::address::MemberAddress;
 use super::stream::Stream;
 use super::{SystemReply, SystemRequest, SystemSession};
-use crate::described::description::CONNECTIONS;
 
 pub(crate) type NewSession = Box<dyn Fn() -> Box<dyn SystemSession>>;
 
-/// The number of connections of a pool, and the time at which it opens them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum PoolSize {
-    /// Opens all of them before it takes requests. It is an error if the member accepts fewer.
-    Exactly(usize),
-    /// Opens one, and more while requests wait.
-    UpTo(usize),
+pub(crate) struct PoolSize {
+    pub(crate) connections: usize,
+    /// The most open requests on each.
+    pub(crate) pipeline: usize,
+    /// True to open all before taking requests; it is then an error if the member accepts fewer. Otherwise the pool opens one, and
+    /// more while requests wait.
+    pub(crate) opens_at_once: bool,
+    /// The setting of `connections`, for messages.
+    pub(crate) key: &'static str,
 }
 
 pub(super) struct Pool {
+    size: PoolSize,
     address: MemberAddress,
     pub(super) peer: SocketAddr,
     new_session: NewSession,
@@ -43,25 +46,25 @@ pub(super) struct Pool {
     slots: Vec<Option<Slot>>,
     /// The indices of empty slots.
     free: Vec<usize>,
-    /// The slots without a request. The last one is used next, so that a server's idle timeout closes only spare connections.
+    /// The slots with room for a request. The last one is used next, so that a server's idle timeout closes only spare connections.
     idle: Vec<usize>,
-    /// The slots whose request has not been written yet.
+    /// The slots whose requests have not been written yet.
     due: VecDeque<usize>,
     /// The slots whose handshake is in progress, the oldest first, each with the time of its dial.
     connecting: VecDeque<(Instant, usize)>,
     /// The time after which a handshake is late; `None` until one has been seen.
     redial_after: Option<Duration>,
-    /// The number of slots whose first status request is open.
-    greeting: usize,
+    /// The slots whose login or first status request is open, the oldest first, each with the time of its handshake.
+    greeting: VecDeque<(Instant, usize)>,
     /// The most slots that connect or greet at a time.
     max_opening: usize,
-    waiting: VecDeque<(u64, WaitingRequest)>,
+    waiting: VecDeque<(u64, OwnedRequest)>,
     pub(super) replies: Vec<(u64, SystemReply)>,
     /// Errors that the server wants no reaction to before some time, in the order of those times.
     delayed: VecDeque<(Instant, u64, SystemReply)>,
     /// The number of connections that the server is known to take.
     accepted: usize,
-    /// True until a pool of [`PoolSize::Exactly`] has all its connections.
+    /// True until a pool that opens all its connections at once has them.
     is_filling: bool,
     /// The connections that the member has turned away since it last accepted one.
     rejections: usize,
@@ -69,9 +72,15 @@ pub(super) struct Pool {
     grows_at: Instant,
 }
 
+#[expect(clippy::struct_excessive_bools, reason = "independent properties")]
 struct Slot {
     stream: Stream,
     task: Task,
+    /// The ids of its requests, the oldest first.
+    open: VecDeque<u64>,
+    /// True while it is in the list `idle`, and in the list `due`.
+    is_idle: bool,
+    is_due: bool,
     /// True once it has had a response.
     is_reused: bool,
     /// True if epoll also reports that the socket is writable.
@@ -81,23 +90,23 @@ struct Slot {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Task {
     Connecting,
+    LoggingIn,
     Greeting,
-    Idle,
-    Request(u64),
+    Serving,
 }
 
-enum WaitingRequest {
+/// A copy of a request.
+pub(super) enum OwnedRequest {
     Put(String, Vec<u8>),
-    Get(String),
-    StaleGet(String),
-    Delete(String),
+    Keyed(fn(&str) -> SystemRequest<'_>, String),
     Status,
 }
 
 impl Pool {
     pub(super) fn open(address: &MemberAddress, new_session: NewSession, size: PoolSize) -> io::Result<Self> {
-        let (PoolSize::Exactly(count) | PoolSize::UpTo(count)) = size;
+        let count = size.connections;
         let mut pool = Self {
+            size,
             address: address.clone(),
             peer: address.socket()?,
             new_session,
@@ -109,13 +118,13 @@ impl Pool {
             due: VecDeque::new(),
             connecting: VecDeque::new(),
             redial_after: None,
-            greeting: 0,
+            greeting: VecDeque::new(),
             max_opening: 1,
             waiting: VecDeque::new(),
             replies: Vec::new(),
             delayed: VecDeque::new(),
             accepted: 0,
-            is_filling: matches!(size, PoolSize::Exactly(_)),
+            is_filling: size.opens_at_once,
             rejections: 0,
             opened_at: Instant::now(),
             grows_at: Instant::now(),
@@ -126,32 +135,31 @@ impl Pool {
 
     /// Takes a request, which waits if all connections are busy.
     pub(super) fn request(&mut self, id: u64, request: SystemRequest<'_>) {
-        if self.waiting.is_empty()
-            && let Some(index) = self.idle.pop()
-        {
-            return self.assign(index, id, request);
+        if self.waiting.is_empty() && !self.idle.is_empty() {
+            return self.assign(id, request);
         }
-        match request {
-            SystemRequest::Put(key, value) => {
-                self.waiting.push_back((id, WaitingRequest::Put(key.into(), value.into())));
-            }
-            SystemRequest::Get(key) => self.waiting.push_back((id, WaitingRequest::Get(key.into()))),
-            SystemRequest::StaleGet(key) => self.waiting.push_back((id, WaitingRequest::StaleGet(key.into()))),
-            SystemRequest::Delete(key) => self.waiting.push_back((id, WaitingRequest::Delete(key.into()))),
+        match OwnedRequest::of(request) {
             // Behind a backlog, a ping would make a busy member seem dead.
-            SystemRequest::Status => self.waiting.push_front((id, WaitingRequest::Status)),
-            _ => self.replies.push((id, SystemReply::Failed(format!("a pool takes no request {request:?}")))),
+            Some(OwnedRequest::Status) => self.waiting.push_front((id, OwnedRequest::Status)),
+            Some(request) => self.waiting.push_back((id, request)),
+            None => self.replies.push((id, SystemReply::Failed(format!("a pool takes no request {request:?}")))),
         }
     }
 
     /// Gives up a request, and closes its connection.
     pub(super) fn cancel(&mut self, id: u64) {
-        let is_its = |slot: &Option<Slot>| slot.as_ref().is_some_and(|slot| slot.task == Task::Request(id));
-        if let Some(index) = self.slots.iter().position(is_its) {
-            self.close(index);
-        } else if let Some(place) = self.waiting.iter().position(|&(waiting, _)| waiting == id) {
+        if let Some(place) = self.waiting.iter().position(|&(waiting, _)| waiting == id) {
             self.waiting.remove(place);
+        } else if let Some(index) = self.slots.iter().position(|slot| slot.iter().any(|slot| slot.open.contains(&id))) {
+            let others = self.close(index).into_iter().filter(|&other| other != id);
+            let why = "the client gave up another command of the same connection";
+            self.replies.extend(others.map(|other| (other, SystemReply::Retry(why.into()))));
         }
+    }
+
+    /// Takes back the requests that wait for a connection, and returns their ids.
+    pub(super) fn withdraw(&mut self) -> Vec<u64> {
+        self.waiting.drain(..).map(|(id, _)| id).collect()
     }
 
     /// Handles the connections that have news if it `is_readable`, and sends the requests that can leave.
@@ -170,14 +178,19 @@ impl Pool {
             }
         }
         self.end_late_handshakes()?;
+        while self.greeting.front().is_some_and(|(since, _)| since.elapsed() > MAX_GREETING_TIME) {
+            // A load balancer may give a new connection to a member that responds.
+            let (_, index) = self.greeting[0];
+            self.close(index);
+            self.on_rejection(Some(ErrorKind::TimedOut.into()))?;
+        }
         let due = self.delayed.partition_point(|&(at, ..)| at <= Instant::now());
         self.replies.extend(self.delayed.drain(..due).map(|(_, id, reply)| (id, reply)));
         loop {
-            while !self.waiting.is_empty()
-                && let Some(index) = self.idle.pop()
+            while !self.idle.is_empty()
+                && let Some((id, request)) = self.waiting.pop_front()
             {
-                let (id, request) = self.waiting.pop_front().expect("it is not empty");
-                self.assign(index, id, request.borrowed());
+                self.assign(id, request.borrowed());
             }
             self.grow()?;
             if self.due.is_empty() {
@@ -192,26 +205,42 @@ impl Pool {
     /// Returns the time at which the pool needs a turn without any event.
     pub(super) fn deadline(&self) -> Option<Instant> {
         let regrowth = (self.rejections > 0 && self.can_dial()).then_some(self.grows_at);
-        [self.redial_at(), self.delayed.front().map(|&(at, ..)| at), regrowth].into_iter().flatten().min()
+        let end_of_greeting = self.greeting.front().map(|&(since, _)| since + MAX_GREETING_TIME);
+        [end_of_greeting, self.redial_at(), self.delayed.front().map(|&(at, ..)| at), regrowth]
+            .into_iter()
+            .flatten()
+            .min()
     }
 
     pub(super) fn is_ready(&self) -> bool {
         self.accepted > 0 && !self.is_filling
     }
 
-    pub(super) fn size(&self) -> usize {
-        self.slots.len()
+    pub(super) fn is_filling(&self) -> bool {
+        self.is_filling
+    }
+
+    pub(super) fn max_open(&self) -> usize {
+        self.size.connections * self.size.pipeline
     }
 
     pub(super) fn interest(&self) -> PollFd<'_> {
         PollFd::new(&self.epoll, PollFlags::IN)
     }
 
-    fn assign(&mut self, index: usize, id: u64, request: SystemRequest<'_>) {
+    /// Gives a request to the last idle slot.
+    fn assign(&mut self, id: u64, request: SystemRequest<'_>) {
+        let index = *self.idle.last().expect("the caller has seen an idle slot");
         let slot = self.slots[index].as_mut().expect("an idle slot has a connection");
-        slot.task = Task::Request(id);
+        slot.open.push_back(id);
         slot.stream.request(id, request);
-        self.due.push_back(index);
+        if slot.open.len() >= self.size.pipeline {
+            slot.is_idle = false;
+            self.idle.pop();
+        }
+        if !std::mem::replace(&mut slot.is_due, true) {
+            self.due.push_back(index);
+        }
     }
 
     /// Opens the connections that are needed now.
@@ -224,16 +253,26 @@ impl Pool {
 
     /// Returns whether a further connection is needed, and there is room for it.
     fn can_dial(&self) -> bool {
-        let opening = self.connecting.len() + self.greeting;
-        !self.free.is_empty() && opening < self.max_opening && (self.is_filling || self.waiting.len() > opening)
+        let opening = self.connecting.len() + self.greeting.len();
+        !self.free.is_empty()
+            && opening < self.max_opening
+            && (self.is_filling || self.waiting.len() > opening * self.size.pipeline)
     }
 
     fn dial(&mut self) -> io::Result<()> {
-        let stream = Stream::open(&self.address, (self.new_session)()).map_err(of_our_shortage)?;
+        let stream =
+            Stream::open(&self.address, (self.new_session)()).map_err(|error| of_our_shortage(error, self.size.key))?;
         let index = self.free.pop().expect("the caller has seen a free slot");
         epoll::add(&self.epoll, &stream, EventData::new_u64(index as u64), EventFlags::IN | EventFlags::OUT)?;
-        self.slots[index] =
-            Some(Slot { stream, task: Task::Connecting, is_reused: false, is_watched_for_output: true });
+        self.slots[index] = Some(Slot {
+            stream,
+            task: Task::Connecting,
+            open: VecDeque::new(),
+            is_idle: false,
+            is_due: true,
+            is_reused: false,
+            is_watched_for_output: true,
+        });
         self.connecting.push_back((Instant::now(), index));
         self.due.push_back(index);
         Ok(())
@@ -250,7 +289,6 @@ impl Pool {
             let (_, index) = self.connecting[0];
             self.turn_slot(index, false)?;
             if self.connecting.front().is_some_and(|&(_, first)| first == index) {
-                self.connecting.pop_front();
                 self.close(index);
                 has_closed = true;
             }
@@ -264,70 +302,88 @@ impl Pool {
 
     fn turn_slot(&mut self, index: usize, is_readable: bool) -> io::Result<()> {
         let Some(slot) = &mut self.slots[index] else { return Ok(()) };
-        let turned = match slot.stream.turn(is_readable) {
+        slot.is_due = false;
+        let error = match slot.stream.turn(is_readable) {
             Err(error) if matches!(error.kind(), ErrorKind::PermissionDenied | ErrorKind::ConnectionRefused) => {
                 return Err(error);
             }
-            turned => turned,
+            turned => turned.err(),
         };
-        if turned.is_ok() && slot.stream.wants_write() != slot.is_watched_for_output {
+        if error.is_none() && slot.stream.wants_write() != slot.is_watched_for_output {
             slot.is_watched_for_output = !slot.is_watched_for_output;
             let flags = if slot.is_watched_for_output { EventFlags::IN | EventFlags::OUT } else { EventFlags::IN };
             epoll::modify(&self.epoll, &slot.stream, EventData::new_u64(index as u64), flags)?;
         }
-        let reply = match (slot.stream.replies().pop(), &turned) {
-            (Some((_, reply)), _) => Ok(reply),
-            (None, Err(error)) => Err(io::Error::new(error.kind(), error.to_string())),
-            (None, Ok(())) => {
-                if slot.task == Task::Connecting && slot.stream.is_connected() {
-                    self.end_handshake(index);
-                }
-                return Ok(());
+        let stays_open = error.is_none() && slot.stream.is_ready();
+        match slot.task {
+            Task::Serving => self.collect_replies(index, error),
+            Task::Greeting if slot.stream.replies().pop().is_some() => return self.end_greeting(index, stays_open),
+            _ if error.is_some() => {
+                self.close(index);
+                return self.on_rejection(error);
             }
-        };
-        let stays_open = turned.is_ok() && slot.stream.is_ready();
-        let task = std::mem::replace(&mut slot.task, Task::Idle);
-        let was_reused = std::mem::replace(&mut slot.is_reused, true);
-        let retry_after = slot.stream.take_retry_after();
-        if stays_open {
-            self.idle.push(index);
-        } else {
-            self.close(index);
-        }
-        match (task, reply) {
-            (Task::Request(id), Ok(reply)) => self.deliver(id, reply, retry_after),
-            (Task::Request(id), Err(error)) => {
-                // A server may close a connection that it has kept open, just as a request is on its way (RFC 9112, section 9.5).
-                let reply = if was_reused { SystemReply::Retry } else { SystemReply::Unknown };
-                self.replies.push((id, reply(error.to_string())));
-            }
-            (Task::Idle, _) => self.idle.retain(|&idle| idle != index),
-            (Task::Connecting, reply) => {
-                self.connecting.retain(|&(_, connecting)| connecting != index);
-                self.on_rejection(reply)?;
-            }
-            (Task::Greeting, reply) => self.end_greeting(reply, stays_open)?,
+            Task::Connecting if slot.stream.is_connected() => self.end_handshake(index),
+            Task::LoggingIn if stays_open => return self.end_greeting(index, true),
+            _ => {}
         }
         Ok(())
     }
 
-    fn deliver(&mut self, id: u64, reply: SystemReply, retry_after: Option<Duration>) {
-        match retry_after.filter(|_| reply.error().is_some()) {
-            Some(delay) => {
-                let at = Instant::now() + delay;
-                let reply = if let SystemReply::Refused(why) = reply { SystemReply::Retry(why) } else { reply };
-                self.delayed.insert(self.delayed.partition_point(|&(other, ..)| other <= at), (at, id, reply));
-            }
-            None => self.replies.push((id, reply)),
+    /// Passes on the replies of a slot, and closes it after an error, or once it is to carry no further request.
+    fn collect_replies(&mut self, index: usize, error: Option<io::Error>) {
+        let slot = self.slots[index].as_mut().expect("it has had a turn");
+        let first = self.replies.len();
+        for (id, reply) in slot.stream.replies().drain(..) {
+            let Some(place) = slot.open.iter().position(|&open| open == id) else { continue };
+            slot.open.remove(place);
+            slot.is_reused = true;
+            self.replies.push((id, reply));
+        }
+        let (retry_after, is_reused) = (slot.stream.take_retry_after(), slot.is_reused);
+        if let Some(error) = error {
+            // A server may close a connection that it has kept open, just as a request is on its way (RFC 9112, section 9.5).
+            let reply = if is_reused { SystemReply::Retry } else { SystemReply::Unknown };
+            let lost = self.close(index);
+            self.replies.extend(lost.into_iter().map(|id| (id, reply(error.to_string()))));
+        } else if slot.stream.is_ready() {
+            self.offer(index);
+        } else if slot.open.is_empty() {
+            self.close(index);
+        } else if std::mem::take(&mut slot.is_idle) {
+            self.idle.retain(|&idle| idle != index);
+        }
+        if let Some(delay) = retry_after
+            && self.replies.get(first).is_some_and(|(_, reply)| reply.error().is_some())
+        {
+            let (id, reply) = self.replies.remove(first);
+            let at = Instant::now() + delay;
+            let reply = if let SystemReply::Refused(why) = reply { SystemReply::Retry(why) } else { reply };
+            self.delayed.insert(self.delayed.partition_point(|&(other, ..)| other <= at), (at, id, reply));
         }
     }
 
-    fn close(&mut self, index: usize) {
-        if let Some(slot) = self.slots[index].take() {
-            // Without keep-alive, a minute of TIME-WAIT for each request would use up this machine's ports.
-            slot.stream.reset();
+    /// Lets a slot take requests, if it has room for one.
+    fn offer(&mut self, index: usize) {
+        let slot = self.slots[index].as_mut().expect("it has a connection");
+        slot.task = Task::Serving;
+        if slot.open.len() < self.size.pipeline && !std::mem::replace(&mut slot.is_idle, true) {
+            self.idle.push(index);
         }
+    }
+
+    /// Closes a slot, and returns the ids of its requests.
+    fn close(&mut self, index: usize) -> VecDeque<u64> {
+        let slot = self.slots[index].take().expect("it has a connection");
+        match slot.task {
+            Task::Connecting => self.connecting.retain(|&(_, connecting)| connecting != index),
+            Task::LoggingIn | Task::Greeting => self.greeting.retain(|&(_, greeting)| greeting != index),
+            Task::Serving if slot.is_idle => self.idle.retain(|&idle| idle != index),
+            Task::Serving => {}
+        }
+        // Without keep-alive, a minute of TIME-WAIT for each request would use up this machine's ports.
+        slot.stream.reset();
         self.free.push(index);
+        slot.open
     }
 
     fn end_handshake(&mut self, index: usize) {
@@ -336,47 +392,54 @@ impl Pool {
         self.redial_after = Some((MIN_REDIAL_AFTER + 4 * dialled_at.elapsed()).min(MAX_REDIAL_AFTER));
         let is_further = self.is_filling || self.open_count() - self.connecting.len() > self.accepted;
         let slot = self.slots[index].as_mut().expect("it has a connection");
-        if is_further {
+        if !slot.stream.is_ready() {
+            slot.task = Task::LoggingIn;
+        } else if is_further {
             slot.task = Task::Greeting;
             slot.stream.request(0, SystemRequest::Status);
-            self.greeting += 1;
             self.due.push_back(index);
         } else {
-            slot.task = Task::Idle;
-            self.idle.push(index);
+            return self.offer(index);
         }
+        self.greeting.push_back((Instant::now(), index));
     }
 
-    fn end_greeting(&mut self, reply: io::Result<SystemReply>, stays_open: bool) -> io::Result<()> {
-        self.greeting -= 1;
-        if reply.is_err() || !stays_open && self.accepted > 0 {
-            return self.on_rejection(reply);
+    fn end_greeting(&mut self, index: usize, stays_open: bool) -> io::Result<()> {
+        self.greeting.retain(|&(_, greeting)| greeting != index);
+        if stays_open {
+            self.slots[index].iter_mut().for_each(|slot| slot.is_reused = true);
+            self.offer(index);
+        } else {
+            self.close(index);
+            if self.accepted > 0 {
+                return self.on_rejection(None);
+            }
         }
         if self.accepted == 0 {
             // Over a far link, a few at a time would take many seconds to open all connections.
             self.max_opening = (self.opened_at.elapsed().as_millis() as usize).clamp(MIN_OPENING, MAX_OPENING);
         }
         // Without keep-alive, a greeting would use up its connection.
-        self.accepted = if stays_open { self.accepted + 1 } else { self.size() };
+        self.accepted = if stays_open { self.accepted + 1 } else { self.size.connections };
         self.rejections = 0;
-        self.is_filling &= self.accepted < self.size();
+        self.is_filling &= self.accepted < self.size.connections;
         Ok(())
     }
 
     /// Handles a new connection that the member has closed, as servers do above their limit of connections.
-    fn on_rejection(&mut self, reply: io::Result<SystemReply>) -> io::Result<()> {
+    fn on_rejection(&mut self, error: Option<io::Error>) -> io::Result<()> {
         self.rejections += 1;
         self.grows_at = Instant::now() + REJECTION_PAUSE;
-        let open = self.open_count() - self.greeting - self.connecting.len();
+        let open = self.open_count() - self.greeting.len() - self.connecting.len();
         if open == 0 {
-            return Err(reply.err().unwrap_or_else(|| ErrorKind::ConnectionAborted.into()));
+            return Err(error.unwrap_or_else(|| ErrorKind::ConnectionAborted.into()));
         }
         // A member that dies closes the accepted connections too, long before so many were turned away.
         if self.is_filling && self.rejections > MAX_REJECTIONS + self.max_opening {
             let message = format!(
                 "a member accepted only {open} of a client's {} connections, and closed the others; lower the setting \
-                 `{CONNECTIONS}`, or raise the member's limit",
-                self.size()
+                 `{}`, or raise the member's limit",
+                self.size.connections, self.size.key
             );
             return Err(io::Error::new(ErrorKind::PermissionDenied, message));
         }
@@ -384,30 +447,42 @@ impl Pool {
     }
 
     fn open_count(&self) -> usize {
-        self.size() - self.free.len()
+        self.size.connections - self.free.len()
     }
 }
 
-impl WaitingRequest {
-    fn borrowed(&self) -> SystemRequest<'_> {
+impl OwnedRequest {
+    /// Returns `None` for a request that no wire protocol with a pool has.
+    pub(super) fn of(request: SystemRequest<'_>) -> Option<Self> {
+        Some(match request {
+            SystemRequest::Put(key, value) => Self::Put(key.into(), value.into()),
+            SystemRequest::Get(key) => Self::Keyed(|key| SystemRequest::Get(key), key.into()),
+            SystemRequest::StaleGet(key) => Self::Keyed(|key| SystemRequest::StaleGet(key), key.into()),
+            SystemRequest::Create(key) => Self::Keyed(|key| SystemRequest::Create(key), key.into()),
+            SystemRequest::Delete(key) => Self::Keyed(|key| SystemRequest::Delete(key), key.into()),
+            SystemRequest::DeleteAll(key) => Self::Keyed(|key| SystemRequest::DeleteAll(key), key.into()),
+            SystemRequest::Status => Self::Status,
+            _ => return None,
+        })
+    }
+
+    pub(super) fn borrowed(&self) -> SystemRequest<'_> {
         match self {
             Self::Put(key, value) => SystemRequest::Put(key, value),
-            Self::Get(key) => SystemRequest::Get(key),
-            Self::StaleGet(key) => SystemRequest::StaleGet(key),
-            Self::Delete(key) => SystemRequest::Delete(key),
+            Self::Keyed(request, key) => request(key),
             Self::Status => SystemRequest::Status,
         }
     }
 }
 
 /// Makes this machine's lack of files or ports end the run. It would otherwise look like an outage of the system.
-fn of_our_shortage(error: io::Error) -> io::Error {
+fn of_our_shortage(error: io::Error, key: &str) -> io::Error {
     let remedy = match Errno::from_io_error(&error) {
         Some(Errno::MFILE) => "raise the limit of open files (`ulimit -n`)",
         Some(Errno::ADDRNOTAVAIL) => "give this machine more ports (the sysctl net.ipv4.ip_local_port_range)",
         _ => return error,
     };
-    let message = format!("cannot open a connection: {error}; lower the setting `{CONNECTIONS}`, or {remedy}");
+    let message = format!("cannot open a connection: {error}; lower the setting `{key}`, or {remedy}");
     io::Error::new(ErrorKind::PermissionDenied, message)
 }
 
@@ -417,5 +492,6 @@ const MAX_OPENING: usize = 64;
 const MIN_REDIAL_AFTER: Duration = Duration::from_millis(1);
 /// Longer than any round trip.
 const MAX_REDIAL_AFTER: Duration = Duration::from_secs(5);
+const MAX_GREETING_TIME: Duration = Duration::from_secs(10);
 const MAX_REJECTIONS: usize = 16;
 const REJECTION_PAUSE: Duration = Duration::from_millis(100);

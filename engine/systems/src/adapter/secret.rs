@@ -12,15 +12,22 @@ use ring::rand::{SecureRandom as _, SystemRandom};
 use crate::adapter::keys::NO_USER;
 
 pub(crate) const PASSWORD: &str = "QUORUMBENCH_PASSWORD";
+pub(crate) const SENTINEL_PASSWORD: &str = "QUORUMBENCH_SENTINEL_PASSWORD";
+/// The variable with the connection string of a database.
+pub(crate) const URL: &str = "QUORUMBENCH_URL";
 
 /// Returns the user that the settings of a point name.
 pub(crate) fn user(settings: &Settings) -> Option<&str> {
     settings.text("user").ok().filter(|user| ![NO_USER, "auto"].contains(user))
 }
 
-/// Returns the password in the variable, without the line ending that it has if it comes from a file.
 pub(crate) fn password() -> Option<String> {
-    let text = env::var(PASSWORD).ok()?;
+    password_in(PASSWORD)
+}
+
+/// Returns the password in a variable, without the line ending that it has if it comes from a file.
+pub(crate) fn password_in(variable: &str) -> Option<String> {
+    let text = env::var(variable).ok()?;
     let password = text.trim_end_matches(['\r', '\n']);
     (!password.is_empty()).then(|| password.into())
 }
@@ -48,8 +55,11 @@ pub(crate) fn redacted_text(text: &str) -> String {
     String::from_utf8_lossy(&redacted(text.as_bytes(), usize::MAX)).into()
 }
 
-static FORMS: LazyLock<RwLock<Vec<Form>>> =
-    LazyLock::new(|| RwLock::new(password().as_deref().map(forms_of).unwrap_or_default()));
+static FORMS: LazyLock<RwLock<Vec<Form>>> = LazyLock::new(|| {
+    RwLock::new(
+        [PASSWORD, SENTINEL_PASSWORD].into_iter().filter_map(password_in).flat_map(|it| forms_of(&it)).collect(),
+    )
+});
 
 /// A text that reveals the password: the spellings of each of its characters, the longest first.
 type Form = Vec<Vec<String>>;

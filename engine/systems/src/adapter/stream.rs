@@ -11,7 +11,7 @@ use rustix::io::Errno;
 use rustix::net::{AddressFamily, SocketFlags, SocketType, connect, ipproto, socket_with};
 use rustls::ClientConnection;
 
-use super::address::MemberAddress;
+use super::address::{MemberAddress, SSL_REQUEST};
 use super::{SessionBuffers, SystemReply, SystemRequest, SystemSession};
 
 /// A connection to a member. After an error it is of no more use, but its replies are still valid.
@@ -20,6 +20,8 @@ pub(super) struct Stream {
     peer: SocketAddr,
     received_bytes: usize,
     is_connected: bool,
+    /// True until the server has agreed to TLS, if the client must ask for that.
+    awaits_consent: bool,
     tls: Option<ClientConnection>,
     session: Box<dyn SystemSession>,
     buffers: SessionBuffers,
@@ -42,7 +44,17 @@ impl Stream {
         let mut tls = tls.transpose().map_err(io::Error::other)?;
         tls.iter_mut().for_each(|tls| tls.set_buffer_limit(None));
         let (buffers, scratch) = (SessionBuffers::default(), vec![0; READ_BYTES]);
-        Ok(Self { socket, peer, received_bytes: 0, is_connected: false, tls, session, buffers, scratch })
+        Ok(Self {
+            socket,
+            peer,
+            received_bytes: 0,
+            is_connected: false,
+            awaits_consent: address.requests_tls,
+            tls,
+            session,
+            buffers,
+            scratch,
+        })
     }
 
     /// Takes a request, which leaves with the next turn.
@@ -56,6 +68,14 @@ impl Stream {
             self.socket.take_error()?.map_or(Ok(()), Err)?;
             self.is_connected = self.socket.peer_addr().is_ok();
             if !self.is_connected {
+                return Ok(());
+            } else if self.awaits_consent {
+                self.socket.write_all(&SSL_REQUEST)?;
+            }
+        }
+        if self.awaits_consent {
+            unless_blocked(self.read_consent())?;
+            if self.awaits_consent {
                 return Ok(());
             }
         }
@@ -123,7 +143,21 @@ impl Stream {
 
     /// Returns whether it needs a turn as soon as its socket is writable.
     pub(super) fn wants_write(&self) -> bool {
-        !self.is_connected || self.tls.as_ref().map_or(!self.buffers.output.is_empty(), |tls| tls.wants_write())
+        let has_output = self.tls.as_ref().map_or(!self.buffers.output.is_empty(), |tls| tls.wants_write());
+        !self.is_connected || has_output && !self.awaits_consent
+    }
+
+    /// Reads exactly one byte, so that nothing in plain text can pass for a part of the session.
+    fn read_consent(&mut self) -> io::Result<()> {
+        let mut answer = [0];
+        self.socket.read_exact(&mut answer)?;
+        self.awaits_consent = answer != *b"S";
+        match &answer {
+            b"S" => Ok(()),
+            // A server that cannot start a backend sends an error at once.
+            b"E" => Err(io::Error::other("it takes no connection now")),
+            _ => Err(io::Error::new(ErrorKind::PermissionDenied, "it has no TLS; leave `ca`, `sslmode` and https out")),
+        }
     }
 
     fn read(&mut self) -> io::Result<()> {

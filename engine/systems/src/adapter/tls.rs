@@ -17,16 +17,45 @@ use rustls::{CertificateError, ClientConfig, DigitallySignedStruct, RootCertStor
 
 use super::address::WrittenEndpoint;
 
-/// Returns whether a point's endpoints are reached over TLS.
-pub(crate) fn has_tls(point: &Point) -> bool {
-    point.system_text("ca").is_some() || WrittenEndpoint::all_of(point).any(|endpoint| endpoint.is_secure == Some(true))
+/// A value of the key `sslmode`, which only `PostgreSQL`'s wire protocol has.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum SslMode {
+    /// Like `VerifyFull` if a server offers TLS, and otherwise like `Disable`.
+    Auto,
+    VerifyFull,
+    /// Accepts a certificate for any host.
+    VerifyCa,
+    Disable,
 }
 
-/// Reads the files that the keys `ca`, `cert` and `key` name; `None` for a point without TLS.
-pub(crate) fn tls_of(point: &Point) -> Result<Option<Arc<ClientConfig>>, String> {
-    if !has_tls(point) {
-        return Ok(None);
+impl SslMode {
+    /// Returns `None` for an unknown value, and for another wire protocol.
+    pub(crate) fn of(point: &Point) -> Option<Self> {
+        point.cluster.protocol.info().system?.connection_string?;
+        match point.settings.text(SSLMODE).ok()? {
+            "auto" => Some(Self::Auto),
+            "verify-full" => Some(Self::VerifyFull),
+            "verify-ca" => Some(Self::VerifyCa),
+            "disable" => Some(Self::Disable),
+            _ => None,
+        }
     }
+}
+
+/// Returns whether a point asks for TLS.
+pub(crate) fn has_tls(point: &Point) -> bool {
+    point.system_text("ca").is_some()
+        || matches!(SslMode::of(point), Some(SslMode::VerifyFull | SslMode::VerifyCa))
+        || WrittenEndpoint::all_of(point).any(|endpoint| endpoint.is_secure == Some(true))
+}
+
+/// Returns `None` for a point that does not ask for TLS.
+pub(crate) fn tls_of(point: &Point) -> Result<Option<Arc<ClientConfig>>, String> {
+    has_tls(point).then(|| tls_config(point)).transpose()
+}
+
+/// Reads the files that the keys `ca`, `cert` and `key` name.
+pub(crate) fn tls_config(point: &Point) -> Result<Arc<ClientConfig>, String> {
     let trusted = read_pem::<CertificateDer<'_>>(point, "ca", "certificate")?.unwrap_or_else(machine_authorities);
     let mut roots = RootCertStore::empty();
     roots.add_parsable_certificates(trusted.iter().cloned());
@@ -41,7 +70,8 @@ pub(crate) fn tls_of(point: &Point) -> Result<Option<Arc<ClientConfig>>, String>
     let provider = Arc::new(rustls::crypto::ring::default_provider());
     let versions = ClientConfig::builder_with_provider(provider.clone()).with_safe_default_protocol_versions();
     let chains = WebPkiServerVerifier::builder_with_provider(roots.into(), provider.clone()).build();
-    let verifier = Arc::new(MemberVerifier { chains: chains.expect("there are roots"), trusted });
+    let accepts_any_name = SslMode::of(point) == Some(SslMode::VerifyCa);
+    let verifier = Arc::new(MemberVerifier { chains: chains.expect("there are roots"), trusted, accepts_any_name });
     let builder = versions.expect("ring has the usual versions").dangerous().with_custom_certificate_verifier(verifier);
     let chain = read_pem::<CertificateDer<'_>>(point, "cert", "certificate")?;
     let mut config = match chain.zip(read_pem::<PrivateKeyDer<'_>>(point, "key", "private key without a password")?) {
@@ -56,10 +86,10 @@ pub(crate) fn tls_of(point: &Point) -> Result<Option<Arc<ClientConfig>>, String>
             builder.with_client_cert_resolver(Arc::new(SingleCertAndKey::from(identity)))
         }
     };
-    if !point.has_text_protocol() {
+    if !point.has_own_wire() {
         config.alpn_protocols = vec![b"h2".to_vec()];
     }
-    Ok(Some(Arc::new(config)))
+    Ok(Arc::new(config))
 }
 
 /// Returns the items of the file that a key names, of which there is at least one; `None` if the key is not set.
@@ -95,6 +125,7 @@ fn machine_authorities() -> Vec<CertificateDer<'static>> {
 struct MemberVerifier {
     chains: Arc<WebPkiServerVerifier>,
     trusted: Vec<CertificateDer<'static>>,
+    accepts_any_name: bool,
 }
 
 impl ServerCertVerifier for MemberVerifier {
@@ -106,15 +137,22 @@ impl ServerCertVerifier for MemberVerifier {
         ocsp_response: &[u8],
         now: UnixTime,
     ) -> Result<ServerCertVerified, rustls::Error> {
-        match self.chains.verify_server_cert(certificate, intermediates, name, ocsp_response, now) {
+        let verdict = match self.chains.verify_server_cert(certificate, intermediates, name, ocsp_response, now) {
             // `openssl req -x509` marks its certificate as an authority, which webpki refuses for a server. It has checked the
             // validity period before either of these errors, but not yet the name.
             Err(rustls::Error::InvalidCertificate(CertificateError::Other(_) | CertificateError::UnknownIssuer))
                 if self.trusted.iter().any(|trusted| trusted == certificate) =>
             {
-                verify_server_name(&ParsedCertificate::try_from(certificate)?, name)?;
-                Ok(ServerCertVerified::assertion())
+                verify_server_name(&ParsedCertificate::try_from(certificate)?, name)
+                    .map(|()| ServerCertVerified::assertion())
             }
+            verdict => verdict,
+        };
+        match verdict {
+            // The name is checked last.
+            Err(rustls::Error::InvalidCertificate(
+                CertificateError::NotValidForName | CertificateError::NotValidForNameContext { .. },
+            )) if self.accepts_any_name => Ok(ServerCertVerified::assertion()),
             verdict => verdict,
         }
     }
@@ -142,6 +180,7 @@ impl ServerCertVerifier for MemberVerifier {
     }
 }
 
+pub(crate) const SSLMODE: &str = "sslmode";
 /// The files with all authorities on Debian, Fedora, SUSE and Alpine.
 const BUNDLES: [&str; 4] = [
     "/etc/ssl/certs/ca-certificates.crt",

@@ -51,7 +51,8 @@ impl SystemCluster {
     /// The wait lasts up to a minute. If a deposed leader is still there, this fails for a running cluster. With
     /// started members it does not, so the driver may read from that leader, and hide lost writes.
     fn await_single_leader(&mut self) -> io::Result<()> {
-        if self.service.settings.drivers.is_empty() {
+        let has_driver = !self.service.settings.drivers.is_empty();
+        if !has_driver && self.service.database().is_none() {
             return Ok(());
         }
         let began = *self.awaits_step_down_since.get_or_insert_with(Instant::now);
@@ -62,6 +63,8 @@ impl SystemCluster {
             let members = || (0..board.members.len()).filter(is_up).map(|id| &board.members[id]);
             // Several endpoints of a running cluster may reach the same leader.
             let has_deposed_leader = match self.members {
+                // The run's own client knows the newest leader, unless one address hides it.
+                _ if !has_driver => board.promotions.is_in_doubt(self.service.control.clock().now()),
                 Some(_) => members().filter(|member| member.status.leads).count() > 1,
                 None => board.deposed_leader().is_some(),
             };
@@ -75,7 +78,7 @@ impl SystemCluster {
             thread::sleep(PAUSE);
         }
         match self.service.board.lock().deposed_leader() {
-            Some(endpoint) if self.members.is_none() => Err(io::Error::other(format!(
+            Some(endpoint) if self.members.is_none() && has_driver => Err(io::Error::other(format!(
                 "{} still leads beside its successor",
                 self.service.addresses[endpoint].name
             ))),

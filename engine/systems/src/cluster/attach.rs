@@ -15,7 +15,7 @@ use crate::adapter::address::{MemberAddress, WrittenEndpoint};
 use crate::adapter::growth::{Growth, write_bytes};
 use crate::adapter::keys::PLAINTEXT_PASSWORD;
 use crate::adapter::secret::user;
-use crate::adapter::tls::{has_tls, tls_of};
+use crate::adapter::tls::{SslMode, has_tls, tls_config, tls_of};
 use crate::described::description::Description;
 use crate::info::SystemInfo;
 
@@ -36,12 +36,27 @@ pub(super) fn reach(point: &Point, info: SystemInfo) -> io::Result<Vec<MemberAdd
         addresses.push(address);
         failures.extend(error.map(failed));
     }
-    if failures.len() == addresses.len() { Err(failures.swap_remove(0)) } else { Ok(addresses) }
+    if failures.len() == addresses.len() {
+        return Err(failures.swap_remove(0));
+    }
+    match SslMode::of(point) {
+        // If one server offers TLS, all must have it, so that no later connection can be downgraded.
+        Some(SslMode::Auto) if tls.is_none() && addresses.iter().any(|it| it.offers_tls().unwrap_or(false)) => {
+            let config = tls_config(point).map_err(io::Error::other)?;
+            for address in &mut addresses {
+                address.tls = address.endpoint.as_ref().map(|endpoint| (config.clone(), endpoint.host.clone()));
+                address.requests_tls = true;
+            }
+        }
+        Some(_) => addresses.iter_mut().for_each(|address| address.requests_tls = tls.is_some()),
+        None => {}
+    }
+    Ok(addresses)
 }
 
 /// Refuses to send a password to another machine in plain text.
 pub(in super::super) fn check_plaintext(point: &Point) -> Result<(), String> {
-    let reveals_password = match Description::of(point).filter(|description| description.has_text_protocol()) {
+    let reveals_password = match Description::of(point).filter(|description| description.has_own_wire()) {
         Some(description) => description.reveals_password(point),
         None => user(&point.settings).is_some() && point.settings.switch(PLAINTEXT_PASSWORD).is_ok(),
     };
@@ -67,9 +82,11 @@ pub(super) fn serves(service: &Service) -> io::Result<bool> {
         member.is_passed_over() || is_unreachable && (member.asked >= FIRST_QUESTIONS || !service.point.has_driver())
     };
     let are_asked = board.members.iter().all(|member| member.asked >= FIRST_QUESTIONS || has_failed(member));
-    // A refusal says more than the silence of a member that is down, or than a follower, through which no driver writes.
+    // A refusal says more than the silence of a member that is down, or than a follower, which takes no writes.
     let refusal = board.members.iter().position(|member| member.error.is_some() && member.is_passed_over());
-    let lacks_leader = are_asked && service.point.has_driver() && board.leader.is_none();
+    let lacks_leader = are_asked
+        && (service.point.has_driver() || service.database().is_some() && !board.is_routed)
+        && board.leader.is_none();
     if board.members.iter().all(has_failed) || refusal.is_some() && lacks_leader {
         let id = refusal.unwrap_or_default();
         return Err(failure(service, &service.addresses[id], board.members[id].error.as_ref()));
@@ -90,6 +107,11 @@ fn failure(service: &Service, address: &MemberAddress, error: Option<&io::Error>
     };
     io::Error::other(match error {
         None => format!("{name} is a learner, which takes no writes; add a voting member to `{table}.endpoints`"),
+        Some(error)
+            if error.kind() == ErrorKind::PermissionDenied && address.requests_tls && !has_tls(&service.point) =>
+        {
+            format!("{name}: {error} (the server offers TLS, which `{table}.sslmode=disable` declines)")
+        }
         Some(error) if error.kind() == ErrorKind::PermissionDenied => format!("{name}: {error}"),
         Some(error) => format!("{name}: {error}; use a client port of {table}{tls}"),
     })

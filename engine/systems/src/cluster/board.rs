@@ -10,6 +10,7 @@ use quorumbench_config::sorting::SharedSort;
 use quorumbench_harness::cluster::reports::system::{Absence, Election};
 use quorumbench_protocols::Nanos;
 
+use super::promotions::Promotions;
 use crate::adapter::MemberStatus;
 
 /// The news of all endpoints.
@@ -31,6 +32,11 @@ pub(super) struct StatusBoard {
     absences: Vec<Absence>,
     /// All versions that members have told, as they are upgraded.
     pub(super) versions: BTreeSet<String>,
+    pub(super) promotions: Promotions,
+    /// True if the endpoints are Sentinels or nodes of a sharded cluster, so that their topology routes the commands.
+    pub(super) is_routed: bool,
+    /// True once an endpoint has answered as an ordinary server.
+    has_server: bool,
     is_attached: bool,
 }
 
@@ -73,12 +79,19 @@ impl StatusBoard {
             elections,
             absences,
             versions,
+            promotions: Promotions::new(endpoints),
+            is_routed: false,
+            has_server: false,
             is_attached,
         }
     }
 
     /// Takes the news of an endpoint. If they show an election, returns the endpoint that leads, or else this one.
-    pub(super) fn note(&mut self, now: Nanos, endpoint: usize, news: io::Result<MemberStatus>) -> Option<usize> {
+    pub(super) fn note(&mut self, now: Nanos, endpoint: usize, mut news: io::Result<MemberStatus>) -> Option<usize> {
+        if let Ok(status) = &mut news {
+            self.promotions.note(now, endpoint, status);
+            self.note_topology(endpoint, status);
+        }
         let has_led = self.members[endpoint].status.leads;
         self.members[endpoint].take(news);
         self.note_absence(now, endpoint);
@@ -113,6 +126,19 @@ impl StatusBoard {
             last.contested_until = now;
         }
         is_elected.then(|| leader.unwrap_or(endpoint))
+    }
+
+    /// Decides whether commands follow a topology. Beside the servers themselves, Sentinels are passed over.
+    fn note_topology(&mut self, endpoint: usize, status: &mut MemberStatus) {
+        let Some(topology) = &status.topology else {
+            self.has_server = true;
+            return;
+        };
+        let are_all_asked = self.members.iter().enumerate().all(|(id, member)| id == endpoint || member.asked > 0);
+        self.is_routed |= topology.own.is_some() || are_all_asked && !self.has_server;
+        if !self.is_routed {
+            (status.serves, status.term, status.is_learner) = (false, 0, self.has_server);
+        }
     }
 
     /// Follows an endpoint's claim to lead. Returns whether writes go there from now on.

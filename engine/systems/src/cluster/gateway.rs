@@ -17,7 +17,7 @@ use rustc_hash::{FxHashMap, FxHashSet};
 
 use super::service::{Service, is_disconnect};
 use crate::adapter::connection::{MemberConnection, wait};
-use crate::adapter::values::fill_with_letters;
+use crate::adapter::values::{VERSION_BYTES, fill_with_letters};
 use crate::adapter::{SystemReply, SystemRequest};
 
 mod balancer;
@@ -25,11 +25,13 @@ mod errors;
 mod meter;
 mod replies;
 mod routes;
+mod shards;
 mod witness;
 
 use balancer::Balancer;
 use errors::Retries;
 use meter::{MemberMeter, MemberStream};
+use shards::ShardMeter;
 use witness::Witness;
 
 /// A client's connections to all members.
@@ -37,11 +39,20 @@ pub(super) struct Gateway {
     service: Arc<Service>,
     client: NodeId,
     clock: Clock,
+    /// The time, and the result of [`Service::entry`], as of the last [`look`](Self::look).
+    now: Nanos,
+    entry: (Option<usize>, u64),
+    /// The time at which the links are next looked after.
+    tend_at: Nanos,
+    /// The time at which the newest command that has succeeded in this turn was sent.
+    succeeded: Option<Nanos>,
     /// A link to each member; then, if the run is checked and has faults, a second one to each for the witness reads.
     links: Vec<MemberLink>,
     /// `None` if the client chooses the members.
     balancer: Option<Balancer<WaitingBatch>>,
     meter: MemberMeter,
+    /// `None` unless the cluster is sharded, and may have faults.
+    shards: Option<ShardMeter>,
     /// The time at which the client first sent each batch that is not settled, if the point has watchers.
     first_sent: Option<BTreeMap<u64, Nanos>>,
     /// Frames for the client.
@@ -62,6 +73,8 @@ pub(super) struct Gateway {
     value_bytes: RangeInclusive<usize>,
     /// The keys that the client has inserted, if the system needs to create them.
     inserted: FxHashSet<u64>,
+    /// The number of changes of the leader when the waiting requests were last taken back.
+    changes_seen: u64,
     next_id: u64,
     /// Buffers for the path of a key, and for its value.
     path: String,
@@ -107,9 +120,10 @@ struct OpenRequest {
     key: u64,
     sent_at: Nanos,
     /// The write that waits for this read of its key.
-    then: Option<(Head, Payload)>,
-    /// `None` for a stale read, which no check covers.
-    operation: Option<RecordedOperation>,
+    then: Option<Box<(Head, Payload)>>,
+    is_stale: bool,
+    /// `None` without a history, and for a stale read, which no check covers.
+    operation: Option<Box<RecordedOperation>>,
     /// Estimated growth of the database.
     bytes: u64,
 }
@@ -136,15 +150,20 @@ enum RequestPurpose {
 impl Gateway {
     pub(super) fn new(service: Arc<Service>, client: NodeId, seed: u64, is_checked: bool, has_faults: bool) -> Self {
         let members = service.addresses.len();
-        let has_witnesses = is_checked && has_faults && !service.point.is_attached();
+        let has_witnesses = is_checked && has_faults && !service.is_attached;
         let link_count = if has_witnesses { 2 * members } else { members };
         let links = (0..members).cycle().take(link_count);
         Self {
             client,
             clock: service.control.clock(),
+            now: Nanos::ZERO,
+            entry: service.entry(),
+            tend_at: Nanos::ZERO,
+            succeeded: None,
             links: links.map(|member| MemberLink { member, ..MemberLink::default() }).collect(),
             balancer: Balancer::new(service.point.routing(), members, seed),
             meter: MemberMeter::new(members),
+            shards: has_faults.then(|| service.directory.shards()).and_then(ShardMeter::new),
             first_sent: (service.point.watchers() > 0).then(BTreeMap::new),
             frames: Vec::new(),
             changes: Vec::new(),
@@ -156,6 +175,7 @@ impl Gateway {
             preloaded_keys: if service.point.payloads().smallest() > 0 { service.point.preloaded_keys() } else { 0 },
             value_bytes: service.point.payloads().smallest()..=service.point.payloads().largest(),
             inserted: FxHashSet::default(),
+            changes_seen: 0,
             next_id: 0,
             path: String::new(),
             value: Vec::new(),
@@ -164,6 +184,13 @@ impl Gateway {
             counters: Counters::default(),
             service,
         }
+    }
+
+    /// Reads the clock and the leader. That is done before a burst of requests is sent, and after a burst of replies has arrived, so the
+    /// recorded interval of each operation includes the true one.
+    fn look(&mut self) {
+        self.now = self.clock.now();
+        self.entry = self.service.entry();
     }
 
     /// Returns the system's version for one that the client expects. Until an answer tells it another, the client knows only
@@ -176,9 +203,15 @@ impl Gateway {
     /// Sends a request over a link that is up.
     fn request(&mut self, link: usize, purpose: RequestPurpose, key: u64, access: Access<'_>) -> io::Result<()> {
         self.service.layout.write_path(key, &mut self.path);
+        if let (Some(shards), RequestPurpose::Batch(sequence, stream)) = (&mut self.shards, purpose) {
+            shards.route(sequence, &self.path, stream.is_read, self.now);
+        }
         let (value, expected) = match access {
             Access::Put(value, expected) => {
-                value.clone_into(&mut self.value);
+                // The filler is replaced, so only the version is copied.
+                let version_bytes = value.len().min(VERSION_BYTES);
+                self.value.resize(value.len(), 0);
+                self.value[..version_bytes].copy_from_slice(&value[..version_bytes]);
                 fill_with_letters(&mut self.value);
                 (Some(&self.value[..]), expected.map(|expected| self.version(key, expected)))
             }
@@ -193,26 +226,28 @@ impl Gateway {
                 SystemRequest::Insert(&self.path, value)
             }
             (Some(value), None) => SystemRequest::Put(&self.path, value),
-            (None, _) if key == ABSENT_KEY && self.service.point.has_text_protocol() => SystemRequest::Status,
+            (None, _) if key == ABSENT_KEY && self.service.point.has_own_wire() => SystemRequest::Status,
             (None, _) if is_stale => SystemRequest::StaleGet(&self.path),
             (None, _) => SystemRequest::Get(&self.path),
         };
-        let (link, now) = (&mut self.links[link], self.clock.now());
+        let (link, now) = (&mut self.links[link], self.now);
         let first_sent = match (purpose, &self.first_sent) {
             (RequestPurpose::Batch(sequence, _), Some(times)) => times.get(&sequence).copied(),
             _ => None,
         };
-        let operation = (!is_stale).then(|| RecordedOperation {
-            key,
-            is_write: value.is_some(),
-            value: value.filter(|_| self.history.is_some()).map(hash_of),
-            client: self.client.0,
-            member: link.member as u32,
-            sent_ns: now.0,
-            waited_ns: first_sent.map_or(0, |at| now.saturating_since(at)),
-            answered_ns: None,
-            version: None,
-            expected,
+        let operation = (!is_stale && self.history.is_some()).then(|| {
+            Box::new(RecordedOperation {
+                key,
+                is_write: value.is_some(),
+                value: value.map(hash_of),
+                client: self.client.0,
+                member: link.member as u32,
+                sent_ns: now.0,
+                waited_ns: first_sent.map_or(0, |at| now.saturating_since(at)),
+                answered_ns: None,
+                version: None,
+                expected,
+            })
         });
         let max_open =
             link.connection.as_ref().and_then(MemberConnection::max_open).filter(|&most| link.open.len() >= most);
@@ -223,7 +258,8 @@ impl Gateway {
         if link.open.is_empty() {
             link.silent_since = now;
         }
-        link.open.insert(self.next_id, OpenRequest { purpose, key, sent_at: now, then: None, operation, bytes });
+        link.open
+            .insert(self.next_id, OpenRequest { purpose, key, sent_at: now, then: None, is_stale, operation, bytes });
         (link.is_due, link.used_at) = (true, now);
         Ok(())
     }
@@ -243,8 +279,9 @@ impl Gateway {
         let Some(connection) = &mut link.connection else { return Ok(()) };
         let received_bytes = connection.received_bytes();
         let turned = connection.turn(is_readable);
+        self.now = self.clock.now();
         if connection.received_bytes() > received_bytes {
-            link.silent_since = self.clock.now();
+            link.silent_since = self.now;
         }
         let is_up = turned.is_ok() && (link.is_up || connection.is_ready());
         let mut replies = std::mem::take(connection.replies());
@@ -253,6 +290,9 @@ impl Gateway {
             .connection
             .iter_mut()
             .for_each(|connection| std::mem::swap(connection.replies(), &mut replies));
+        if let Some(sent_at) = self.succeeded.take() {
+            self.service.recovery.lock().note_success(sent_at, self.now);
+        }
         if turned.as_ref().is_err_and(is_disconnect) && self.reconnect(index) {
             return handled;
         }
@@ -274,7 +314,7 @@ impl Gateway {
             !connection.is_pool()
                 && (connection.received_bytes() > 0 || now.saturating_since(link.dialled_at) > DIAL_PAUSE_NS)
         };
-        if !link.is_up || !self.service.point.has_text_protocol() || !link.connection.as_ref().is_some_and(has_worked) {
+        if !link.is_up || !self.service.point.has_own_wire() || !link.connection.as_ref().is_some_and(has_worked) {
             return false;
         }
         self.dial(index, now);
@@ -293,14 +333,16 @@ impl Gateway {
 
     fn dial(&mut self, index: usize, now: Nanos) {
         let link = &mut self.links[index];
-        let is_wanted = !self.service.board.lock().members[link.member].is_passed_over();
+        let board = self.service.board.lock();
+        let is_wanted = board.is_routed || !board.members[link.member].is_passed_over();
+        drop(board);
         link.connection = match () {
             () if !is_wanted => None,
             () if self.balancer.is_some() => self.service.connect_natively(link.member, self.client).ok(),
             () if index == link.member => self.service.connect_client(link.member, self.client).ok(),
             () => self.service.connect(link.member).ok(),
         };
-        (link.dialled_at, link.used_at, link.failing_since) = (now, now, None);
+        (link.dialled_at, link.used_at, link.failing_since, link.is_due) = (now, now, None, true);
     }
 
     /// Tells whoever chooses the members of a link that has opened or closed.
@@ -320,12 +362,16 @@ impl Gateway {
     }
 
     fn record(&mut self, operation: RecordedOperation) {
-        if operation.is_write {
-            self.service.has_keys.store(true, Ordering::Relaxed);
-        }
         if let Some(history) = &mut self.history {
             history.push(operation);
             self.service.count_recorded(size_of::<RecordedOperation>());
+        }
+    }
+
+    /// Notes that a request may have had an effect.
+    fn note_effect(&self, request: &OpenRequest) {
+        if request.bytes > 0 {
+            self.service.has_keys.store(true, Ordering::Relaxed);
         }
     }
 
@@ -346,7 +392,19 @@ impl Gateway {
         self.watch_for_failover()?;
         self.expire_requests(now)?;
         self.tend_retries(now);
-        let has_sessions = !self.service.point.has_text_protocol();
+        self.leave_former_leader();
+        for link in &mut self.links {
+            link.is_due |= link.connection.as_ref().is_some_and(|it| it.time_to_turn(Duration::MAX).is_zero());
+        }
+        if now >= self.tend_at {
+            self.tend_at = now + TEND_PAUSE_NS;
+            self.tend_links(now)?;
+        }
+        self.flush()
+    }
+
+    fn tend_links(&mut self, now: Nanos) -> io::Result<()> {
+        let has_sessions = !self.service.point.has_own_wire();
         for index in 0..self.links.len() {
             let is_silent = self.poll_silence(index, now);
             if is_silent && !self.service.info.needs_keys {
@@ -358,12 +416,11 @@ impl Gateway {
             }
             // A load balancer may give a new connection to a member that takes the commands.
             let is_failing = self.links[index].failing_since.is_some_and(|since| now > since + MAX_FAILING_NS);
-            if is_failing && self.service.point.is_attached() && self.balancer.is_none() {
+            if is_failing && self.service.is_attached && self.balancer.is_none() {
                 self.reconnect(index);
             }
             let link = &mut self.links[index];
             let idle_ns = now.saturating_since(link.used_at);
-            link.is_due |= link.connection.as_ref().is_some_and(|it| it.time_to_turn(Duration::MAX).is_zero());
             if has_sessions && link.is_up && link.open.is_empty() && idle_ns > KEEP_ALIVE_NS {
                 self.request(index, RequestPurpose::Own, ABSENT_KEY, Access::StaleGet)?;
             } else if !link.is_up && idle_ns > if link.connection.is_some() { DIAL_PATIENCE_NS } else { DIAL_PAUSE_NS }
@@ -371,7 +428,18 @@ impl Gateway {
                 self.dial(index, now);
             }
         }
-        self.flush()
+        Ok(())
+    }
+
+    /// After a change of the leader, takes back the requests that wait for a connection to another member. A frozen one would get
+    /// them long after the client has sent them elsewhere.
+    fn leave_former_leader(&mut self) {
+        let (Some(entry), changes) = self.entry else { return };
+        if std::mem::replace(&mut self.changes_seen, changes) != changes {
+            (0..self.service.addresses.len())
+                .filter(|&member| member != entry)
+                .for_each(|member| self.withdraw(member));
+        }
     }
 
     /// Returns whether a link's member was silent for longer than the system's own client waits. That client may first ping it.
@@ -390,7 +458,8 @@ impl Gateway {
     fn is_useless(&self, index: usize) -> bool {
         let link = &self.links[index];
         let Some(connection) = &link.connection else { return false };
-        self.service.point.is_attached() && self.service.addresses[link.member].has_left(connection.peer())
+        self.service.is_attached
+            && connection.peer().is_some_and(|peer| self.service.addresses[link.member].has_left(peer))
             || link.open.is_empty() && self.service.board.lock().members[link.member].status.is_learner
     }
 
@@ -423,6 +492,7 @@ impl MemberLink {
 
 impl Transport for Gateway {
     fn send(&mut self, transmits: &mut Vec<Transmit>) -> io::Result<()> {
+        self.look();
         for Transmit { to, head, body } in transmits.drain(..) {
             if let Recipients::One(member) = to {
                 let taken = self.take(member.0 as usize, &head, &body);
@@ -433,7 +503,8 @@ impl Transport for Gateway {
     }
 
     fn recv(&mut self, deadline: Nanos, inbox: &mut Vec<Frame>) -> io::Result<()> {
-        let now = self.clock.now();
+        self.look();
+        let now = self.now;
         let tended = self.tend(now);
         self.stop_on_error(tended);
         let has_news = !self.frames.is_empty() || !self.changes.is_empty();
@@ -496,9 +567,13 @@ impl Transport for Gateway {
 }
 
 impl Drop for Gateway {
-    /// Waits for the open writes to a user's cluster, which would otherwise land after the keys were removed.
+    /// Waits for the open writes to a user's cluster, which would otherwise land after the keys were removed. Those that
+    /// still wait for a connection are never sent.
     fn drop(&mut self) {
-        let limit = self.clock.now() + if self.service.point.is_attached() { DRAIN_NS } else { 0 };
+        let shard_waits = self.shards.take().map(|shards| shards.finish(self.client, self.clock.now()));
+        self.service.shard_waits.lock().extend(shard_waits.unwrap_or_default());
+        (0..self.links.len()).for_each(|index| self.withdraw(index));
+        let limit = self.clock.now() + if self.service.is_attached { DRAIN_NS } else { 0 };
         while self.clock.now() < limit && self.links.iter().any(|link| link.open_writes() > 0) {
             if self
                 .flush()
@@ -516,11 +591,12 @@ impl Drop for Gateway {
     }
 }
 
-/// The key for reads that only show that a member lives. A key of the load might have a large value. In `lines` and HTTP, a
+/// The key for reads that only show that a member lives. A key of the load might have a large value. In a described system, a
 /// status request takes the place of such a read.
 const ABSENT_KEY: u64 = u64::MAX;
 /// The sender of all replies behind a balancer. The client takes it for a leader that never changes.
 const BALANCER: NodeId = NodeId(0);
+const TEND_PAUSE_NS: u64 = 1_000_000;
 const DIAL_PAUSE_NS: u64 = 20_000_000;
 const MAX_FAILING_NS: u64 = 100_000_000;
 const DIAL_PATIENCE_NS: u64 = 5_000_000_000;

@@ -11,9 +11,9 @@ use quorumbench_config::text::{bytes_text, mib_text, thousands};
 use quorumbench_protocols::Nanos;
 
 use super::followers::{Checkpoint, FollowerProgress};
-use crate::adapter::MemberStatus;
-use crate::adapter::growth::{GUESSED_BYTES, Growth, NODE_BYTES, USUAL_OPEN_BYTES, write_bytes};
+use crate::adapter::growth::{DISK_COPIES, GUESSED_BYTES, Growth, NODE_BYTES, USUAL_OPEN_BYTES, write_bytes};
 use crate::adapter::memory::MemoryAccount;
+use crate::adapter::{MemberStatus, MemoryUse};
 use crate::info::SystemInfo;
 
 mod residue;
@@ -41,6 +41,12 @@ pub(super) struct Guard {
     allowances: Mutex<BTreeMap<(usize, u64), Allowance>>,
     /// The size of each of those members when it first told one.
     first_sizes: Mutex<BTreeMap<(usize, u64), DatabaseSize>>,
+    /// The memory that each endpoint used when it first told a limit.
+    first_memory: Mutex<BTreeMap<usize, u64>>,
+    /// The bytes of the tightest allowance, which each write reads.
+    max_bytes: AtomicU64,
+    /// The estimated bytes of a write without its value.
+    empty_write_bytes: u64,
     max_connections: Mutex<Option<usize>>,
 }
 
@@ -81,6 +87,8 @@ enum Limit {
     Headroom(u64),
     /// A quarter of a heap, of which others use an unknown part.
     Heap(u64),
+    /// Half of the memory that was free below the limit at which a member evicts keys.
+    Memory(u64),
     /// The key `max_bytes`.
     Key(u64),
     Guess,
@@ -105,6 +113,9 @@ impl Guard {
             earlier_bytes: SENT_BYTES.lock().get(&point.cluster_name()).copied().unwrap_or_default(),
             allowances: Mutex::default(),
             first_sizes: Mutex::default(),
+            first_memory: Mutex::default(),
+            max_bytes: AtomicU64::new(u64::MAX),
+            empty_write_bytes: write_bytes(point, 0),
             max_connections: Mutex::default(),
         }
     }
@@ -136,8 +147,13 @@ impl Guard {
         let by_key = self.setting("max_bytes").map(|bytes| of_run(bytes, Limit::Key(bytes)));
         let by_key = by_key.or(must_guess.then(|| of_run(GUESSED_BYTES, Limit::Guess)));
         let by_heap = told.heap_bytes.map(|heap| of_run(heap / 4, Limit::Heap(heap)));
-        let tightest = [by_quota, by_key, by_heap].into_iter().flatten().min();
-        self.allowances.lock().extend(tightest.map(|allowance| ((endpoint, status.id), allowance)));
+        let by_memory =
+            status.memory.filter(|_| self.is_attached).map(|it| self.within_memory(endpoint, it, settled_bytes));
+        let tightest = [by_quota, by_key, by_heap, by_memory].into_iter().flatten().min();
+        let mut allowances = self.allowances.lock();
+        allowances.extend(tightest.map(|allowance| ((endpoint, status.id), allowance)));
+        self.max_bytes.store(allowances.values().min().map_or(u64::MAX, |it| it.bytes), Ordering::Relaxed);
+        drop(allowances);
         let mut max_connections = self.max_connections.lock();
         *max_connections = max_connections.iter().copied().chain(told.max_connections).min();
         if let Some((residue, bytes)) = self.residue.as_ref().zip(told.snapshot_bytes) {
@@ -160,6 +176,16 @@ impl Guard {
         // Even a new file has a few free pages. They should not decide which limit a message names.
         let is_fragmented = by_file.bytes + quota / 16 < by_use;
         if is_fragmented { by_file } else { Allowance { bytes: by_use.min(by_file.bytes), limit: Limit::Quota(quota) } }
+    }
+
+    /// Returns the allowance of a member that evicts keys, and whose memory now includes `own_bytes` of the point.
+    fn within_memory(&self, endpoint: usize, memory: MemoryUse, own_bytes: u64) -> Allowance {
+        let first_bytes = *self.first_memory.lock().entry(endpoint).or_insert(memory.used_bytes);
+        let free_bytes = memory.max_bytes.saturating_sub(first_bytes);
+        // With less, the buffers of a few connections could reach the limit.
+        let room = if free_bytes >= MIN_FREE_MEMORY_BYTES { own_bytes + free_bytes / 2 } else { 0 };
+        let grown_bytes = memory.used_bytes.saturating_sub(first_bytes);
+        Allowance { bytes: room.saturating_sub(grown_bytes), limit: Limit::Memory(memory.max_bytes) }
     }
 
     /// Returns the state of the load, to be [noted](Self::note_progress) with the status that is asked for next.
@@ -308,7 +334,7 @@ impl Guard {
     /// # Errors
     /// It might pass a limit.
     pub(super) fn reserve_write(&self, key: u64, value_bytes: usize) -> io::Result<u64> {
-        let bytes = write_bytes(&self.point, value_bytes);
+        let bytes = self.empty_write_bytes + DISK_COPIES * value_bytes as u64;
         if let Some(memory) = &self.memory {
             let mut memory = memory.lock();
             memory.write(key, value_bytes);
@@ -328,9 +354,10 @@ impl Guard {
 
     /// Fails if these bytes pass the tightest limit.
     fn check(&self, bytes: u64) -> io::Result<()> {
-        let Some(Allowance { limit, .. }) = self.tightest().filter(|allowance| bytes > allowance.bytes) else {
+        if bytes <= self.max_bytes.load(Ordering::Relaxed) {
             return Ok(());
-        };
+        }
+        let Some(Allowance { limit, .. }) = self.tightest() else { return Ok(()) };
         let (limit, remedy) = self.texts(limit);
         Err(io::Error::other(format!("the run stops before it fills a member beyond {limit}; write less, or {remedy}")))
     }
@@ -385,6 +412,10 @@ impl Guard {
                 "compact and defragment the database".into(),
             ),
             Limit::Heap(bytes) => (format!("a quarter of its heap of {}", size_text(bytes)), "enlarge the heap".into()),
+            Limit::Memory(bytes) => (
+                format!("half of the memory that is free below its maxmemory of {}", size_text(bytes)),
+                "raise maxmemory, at which it may evict the keys of others".into(),
+            ),
             Limit::Key(bytes) => (format!("the {} of `{system}.max_bytes`", size_text(bytes)), "raise that".into()),
             Limit::Guess => (
                 format!("{}, a guess because its capacity is unknown", size_text(GUESSED_BYTES)),
@@ -402,6 +433,7 @@ impl Drop for Guard {
     }
 }
 
+const MIN_FREE_MEMORY_BYTES: u64 = 4 << 20;
 /// The most that is preloaded into all members that the run starts, unless they have a quota.
 const MAX_STARTED_BYTES: usize = 4 << 30;
 

@@ -19,7 +19,7 @@ use quorumbench_harness::cluster::reports::event::EventKind;
 use quorumbench_harness::cluster::reports::node_report::{NodeReport, Usage};
 use quorumbench_harness::cluster::reports::orders::Shared;
 use quorumbench_harness::cluster::reports::system::{
-    MemberLog, RecordedOperation, SystemReport, TrialFindings, WarmUp,
+    MemberLog, MemberRecords, RecordedOperation, SystemReport, TrialFindings, WarmUp,
 };
 use quorumbench_machines::host::NodeCpus;
 use quorumbench_machines::packets::Network;
@@ -42,6 +42,7 @@ mod gateway;
 mod guard;
 pub(crate) mod logs;
 mod members;
+mod promotions;
 mod recovery;
 pub(crate) mod removal;
 mod service;
@@ -220,6 +221,7 @@ impl SystemCluster {
         let service = self.service.clone();
         let first = service.settings.first_leader;
         self.form(goes_on)?;
+        service.ask_further_owners()?;
         service.guard.admit(growth)?;
         self.allowance = service.guard.allowance();
         if self.members.is_none() {
@@ -341,6 +343,7 @@ impl SystemCluster {
         let report = SystemReport {
             versions,
             counts: *counts.lock(),
+            shard_waits: std::mem::take(&mut self.service.shard_waits.lock()),
             window: control.window(),
             driver_cpu_ns: self.driver_cpu_ns(),
             busiest_driver_ns: self.driver_readings().map(|[before, after]| after.busiest_ns_since(before)),
@@ -367,8 +370,10 @@ impl SystemCluster {
                 .iter_mut()
                 .filter(|it| it.cause == SILENT)
                 .for_each(|it| it.cause = "the driver is silent or overloaded".into());
-            // A driver does not tell which member has got a command.
-            by_member.waits.clear();
+        }
+        // Neither tells which member has got a command.
+        if self.drivers.is_some() || board.is_routed {
+            by_member = MemberRecords { unknown: by_member.unknown, ..MemberRecords::default() };
         }
         SystemReport {
             endpoints: addresses.iter().map(|address| address.name.clone()).collect(),
@@ -380,6 +385,7 @@ impl SystemCluster {
             is_forwarded: proxies.is_empty()
                 && !is_denied
                 && self.drivers.is_none()
+                && !board.is_routed
                 && self.readings.iter().all(|reading| reading.leader.is_none()),
             proxies,
             is_denied,

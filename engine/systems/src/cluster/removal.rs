@@ -16,6 +16,7 @@ use quorumbench_harness::cluster::reports::system::TrialFindings;
 use quorumbench_machines::packets::Network;
 use quorumbench_machines::process::error::DriveError;
 
+use super::members::Drivers;
 use super::service::Service;
 use super::upkeep::KeyPresence;
 use super::{Origin, SystemCluster};
@@ -54,7 +55,7 @@ impl fmt::Display for WrittenKeys {
 /// The point has no such cluster, or that does not take the requests.
 pub fn remove_keys(point: &Point, keys: WrittenKeys) -> Result<(), DriveError> {
     let failed = DriveError::at(point.cluster.protocol.name());
-    if !point.is_attached() || !point.has_text_protocol() {
+    if !point.is_attached() || !point.has_own_wire() {
         return Err(failed(io::Error::other("--remove-keys needs a system of --system, with its `endpoints`")));
     }
     let control = Control::new(head_start::clock(point));
@@ -91,8 +92,8 @@ impl SystemCluster {
     /// Removes the keys again over new connections, since the old ones may lead to a deposed leader, whose deletions are lost.
     /// The balancer may send the new ones there too, which nothing shows, so this also prints the command for later.
     fn remove_keys_behind_balancer(&mut self) -> io::Result<()> {
-        if let Some(drivers) = &mut self.drivers {
-            drivers.stop();
+        if self.drivers.is_some() || self.service.has_table() {
+            self.drivers.iter_mut().for_each(Drivers::stop);
             self.upkeep_after_load()?.remove_each_key(KeyPresence::Unknown)?;
         } else {
             self.upkeep_after_load()?.remove_remaining_keys()?;
@@ -108,14 +109,15 @@ impl SystemCluster {
 /// Returns true for a drill whose endpoints may all be load balancers. The built-in systems acknowledge no deletion that a new leader
 /// lacks.
 fn may_hide_a_leader(service: &Service) -> bool {
-    let members = &service.board.lock().members;
+    let board = service.board.lock();
+    let members = &board.members;
     let may_be_balanced = members.len() == 1 || members.iter().all(|member| member.status.leads || member.is_shared);
-    service.point.observes_faults() && service.point.has_text_protocol() && may_be_balanced
+    !board.is_routed && service.point.observes_faults() && service.point.has_own_wire() && may_be_balanced
 }
 
 /// Prints the command that removes all keys that a point may write, since a killed run cannot do that.
 ///
-/// Unless a driver has a table to drop, that command reads each key that the run could have written. With the default
+/// Unless there is a table to drop, that command reads each key that the run could have written. With the default
 /// `max_bytes`, this takes a minute or more.
 pub(super) fn announce(service: &Service, growth: Growth) {
     let Service { point, guard, .. } = service;
@@ -130,7 +132,7 @@ pub(super) fn announce(service: &Service, growth: Growth) {
 /// Returns the command that removes the point's keys, of which there are at most `count`; `None` if none is known.
 pub(super) fn command(service: &Service, count: u64) -> Option<String> {
     let Service { point, info, layout, .. } = service;
-    let Some(description) = info.description.filter(|description| description.has_text_protocol()) else {
+    let Some(description) = info.description.filter(|description| description.has_own_wire()) else {
         return info.removal_below(layout.prefix.trim_end_matches('/'));
     };
     let file = shell_word(&description.file.path.display().to_string());
@@ -143,7 +145,7 @@ pub(super) fn command(service: &Service, count: u64) -> Option<String> {
 
 /// Returns the words that follow "the keys", for those below a path.
 pub(crate) fn keys_text(point: &Point, path: &str) -> String {
-    if point.has_text_protocol() { format!("named {}-*", key_text(path)) } else { format!("below {path}") }
+    if point.has_own_wire() { format!("named {}-*", key_text(path)) } else { format!("below {path}") }
 }
 
 #[cfg(test)]

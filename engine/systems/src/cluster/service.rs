@@ -2,15 +2,17 @@
 
 use std::io::{self, ErrorKind};
 use std::ops::Range;
-use std::sync::OnceLock;
+use std::rc::Rc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
 use parking_lot::{Condvar, Mutex};
-use quorumbench_config::spec::{Point, size_text};
+use quorumbench_config::spec::{Point, ReadsMode, size_text};
 use quorumbench_harness::cluster::reports::control::Control;
 use quorumbench_harness::cluster::reports::event::EventKind;
 use quorumbench_harness::cluster::reports::system::{MemberRecords, RecordedOperation, RequestCounts};
+use quorumbench_node::measure::Wait;
 use quorumbench_protocols::{Nanos, NodeId};
 use rustc_hash::FxHashMap;
 
@@ -20,15 +22,18 @@ use super::recovery::Recovery;
 use crate::adapter::address::MemberAddress;
 use crate::adapter::connection::MemberConnection;
 use crate::adapter::growth::{KeyLayout, KeyNumbers, UNWRITTEN_KEY};
-use crate::adapter::pool::PoolSize;
+use crate::adapter::pool::{NewSession, PoolSize};
+use crate::adapter::topology::Directory;
 use crate::adapter::{MemberStatus, SystemReply, SystemRequest, SystemSession, SystemSettings};
-use crate::described::description::CONNECTIONS;
+use crate::described::database::{Database, ReadPreference};
 use crate::info::SystemInfo;
 
 /// A running system. A thread for each member [polls](Self::poll) its status.
 #[derive(Debug)]
 pub(super) struct Service {
     pub(super) point: Point,
+    /// True for a running cluster. The point would search its settings for that, which is too slow for each command.
+    pub(super) is_attached: bool,
     pub(super) info: SystemInfo,
     pub(super) settings: SystemSettings,
     pub(super) addresses: Vec<MemberAddress>,
@@ -39,6 +44,9 @@ pub(super) struct Service {
     pub(super) scratch: KeyLayout,
     pub(super) control: Control,
     pub(super) board: Mutex<StatusBoard>,
+    /// The primaries of a sharded cluster, or the one that Sentinels name.
+    pub(super) directory: Arc<Directory>,
+    pub(super) read_preference: ReadPreference,
     pub(super) guard: Guard,
     pub(super) recovery: Mutex<Recovery>,
     /// The time after which a request will get no response, if the system is known to lose some.
@@ -61,6 +69,8 @@ pub(super) struct Service {
     pub(super) last_error: Mutex<Option<String>>,
     /// The measurements by member of clients that have ended.
     pub(super) by_member: Mutex<MemberRecords>,
+    /// The waits for single shards of clients that have ended.
+    pub(super) shard_waits: Mutex<Vec<Wait>>,
     /// The first error that has stopped the load, with its time.
     failure: OnceLock<(Nanos, String)>,
     /// The memory of the operations and events that are kept for the check.
@@ -77,11 +87,12 @@ impl Service {
         control: &Control,
     ) -> Self {
         let layout = KeyLayout::new(point, info, run);
-        let removes_each_key = point.is_attached() && point.has_text_protocol();
+        let removes_each_key = point.is_attached() && point.has_own_wire();
         // A load balancer may keep a connection to a member that is gone. A driver has timeouts of its own.
         let has_timeout = removes_each_key && !point.has_driver();
         Self {
             point: point.clone(),
+            is_attached: point.is_attached(),
             info,
             settings: SystemSettings { absent_key: layout.path(UNWRITTEN_KEY), ..SystemSettings::of(point) },
             board: Mutex::new(StatusBoard::new(addresses.len(), point.is_attached())),
@@ -90,6 +101,8 @@ impl Service {
             key_numbers: removes_each_key.then(|| Mutex::new(KeyNumbers::new(point.preloaded_keys()))),
             scratch: KeyLayout { folders: 1, ..KeyLayout::new(point, info, !run) },
             control: control.clone(),
+            directory: Arc::default(),
+            read_preference: ReadPreference::of(point).unwrap_or(ReadPreference::Primary),
             guard: Guard::new(point, info),
             recovery: Mutex::default(),
             lost_after: if has_timeout { OnceLock::from(MAX_RESPONSE_TIME) } else { OnceLock::new() },
@@ -103,6 +116,7 @@ impl Service {
             counts: Mutex::default(),
             last_error: Mutex::default(),
             by_member: Mutex::default(),
+            shard_waits: Mutex::default(),
             failure: OnceLock::new(),
             recorded_bytes: AtomicU64::new(0),
             max_recorded_bytes: if point.lasts_until_stopped() { MAX_RECORDED_BYTES } else { u64::MAX },
@@ -110,19 +124,32 @@ impl Service {
     }
 
     pub(super) fn connect(&self, member: usize) -> io::Result<MemberConnection> {
-        self.open(member, self.connections().map(PoolSize::UpTo))
+        self.open(member, self.pool())
     }
 
     /// Connects a client for its commands. Its share of a pool opens before the load, and on demand after a fault.
     pub(super) fn connect_client(&self, member: usize, client: NodeId) -> io::Result<MemberConnection> {
         let clients = self.point.load.clients;
-        let share = self.connections().map(|all| (all + client.0 as usize % clients) / clients);
-        self.open(member, share.map(if self.control.window().is_none() { PoolSize::Exactly } else { PoolSize::UpTo }))
+        // Each connection to a database is a thread or a process there, which a follower without commands is spared.
+        let is_spared = self.database().is_some() && !self.reads_at_followers() && self.entry().0 != Some(member);
+        let share = |all: PoolSize| PoolSize {
+            connections: (all.connections + client.0 as usize % clients) / clients,
+            opens_at_once: self.control.window().is_none() && !is_spared,
+            ..all
+        };
+        self.open(member, self.pool().map(share))
     }
 
     fn open(&self, member: usize, pool: Option<PoolSize>) -> io::Result<MemberConnection> {
         let (adapter, settings) = (self.info.adapter, self.settings_for(member));
         match pool {
+            Some(size) if self.board.lock().is_routed => {
+                let new_sessions = move |address: &MemberAddress, is_asking| -> NewSession {
+                    let settings = SystemSettings { is_asking, ..for_node(&settings, address) };
+                    Box::new(move || adapter.session(&settings))
+                };
+                MemberConnection::open_router(self.directory.clone(), Rc::new(new_sessions), size)
+            }
             Some(size) => {
                 MemberConnection::open_pool(&self.addresses[member], Box::new(move || adapter.session(&settings)), size)
             }
@@ -131,9 +158,54 @@ impl Service {
     }
 
     /// Returns the connections of all clients to one member; `None` if one connection carries all of a client's requests.
-    pub(super) fn connections(&self) -> Option<usize> {
-        self.info.description?.http()?;
-        self.settings.own.count(CONNECTIONS).ok().map(|count| count as usize)
+    pub(super) fn pool(&self) -> Option<PoolSize> {
+        let key = self.info.facts.connections_key?;
+        let mut connections = self.settings.own.count(key).ok()? as usize;
+        // A pool that the run chooses leaves a quarter of a member's limit to replication and to the run's own requests.
+        if self.point.auto_connections().is_some()
+            && let Some(limit) = self.board.lock().members.iter().filter_map(|it| it.status.max_connections).min()
+        {
+            connections = connections.min(limit - limit / 4).max(self.point.load.clients);
+        }
+        Some(PoolSize { connections, pipeline: self.point.pipeline(), opens_at_once: false, key })
+    }
+
+    pub(super) fn database(&self) -> Option<Database> {
+        self.info.description?.database()
+    }
+
+    /// Returns whether the run's keys are in a table or a collection, which it can drop.
+    pub(super) fn has_table(&self) -> bool {
+        matches!(self.database(), Some(Database::Postgres | Database::MongoDb))
+    }
+
+    fn reads_at_followers(&self) -> bool {
+        let reads = &self.point.reads;
+        self.point.read_share() > 0.0
+            && (reads.followers || reads.mode == ReadsMode::Stale || self.read_preference != ReadPreference::Primary)
+    }
+
+    /// Asks the primaries that are not among the endpoints for their limits, which also shows that they take the login.
+    pub(super) fn ask_further_owners(&self) -> io::Result<()> {
+        for (index, address) in (self.addresses.len()..).zip(self.directory.further_owners()) {
+            let session = self.info.adapter.status_session(&for_node(&self.settings, &address));
+            let began = Instant::now();
+            let ask =
+                |mut it: MemberConnection| it.ask(&[SystemRequest::Status], &mut || began.elapsed() > STATUS_PATIENCE);
+            match MemberConnection::open(&address, session)
+                .and_then(ask)
+                .and_then(|mut it| self.status_in(it.remove(0)))
+            {
+                Ok(status) => self.guard.note(index, &status, &MemberStatus::default(), 0),
+                Err(error) => {
+                    return Err(io::Error::other(format!(
+                        "the endpoints name the primary {}: {error}; if it is behind a mapped port, list all servers in `{}.endpoints`",
+                        address.name, self.point.cluster.protocol
+                    )));
+                }
+            }
+        }
+        Ok(())
     }
 
     /// Returns the node from whose network a member is reached without an emulated link.
@@ -190,11 +262,14 @@ impl Service {
     }
 
     /// Returns the member that takes writes, and the number of its changes so far. Without the leader among the endpoints, it
-    /// is one that forwards them.
+    /// is one that forwards them. A router takes them whichever member it is opened for.
     pub(super) fn entry(&self) -> (Option<usize>, u64) {
         let mut board = self.board.lock();
         let entry = match board.leader {
-            None if self.point.is_attached() => board.forwarder(self.control.clock().now()),
+            _ if board.is_routed => Some(0),
+            // A follower of a database forwards nothing, and would serve old values. A single address may be a load balancer.
+            None if self.database().is_some() && self.addresses.len() > 1 => None,
+            None if self.is_attached => board.forwarder(self.control.clock().now()),
             leader => leader,
         };
         (entry, board.changes)
@@ -202,7 +277,7 @@ impl Service {
 
     /// Returns whether the run has injected a fault, or cannot know of the faults because the cluster is a user's own.
     pub(super) fn may_have_fault(&self) -> bool {
-        self.point.is_attached() || self.recovery.lock().fault_at.is_some()
+        self.is_attached || self.recovery.lock().fault_at.is_some()
     }
 
     /// Shortens the pause between two questions to each member, for a while.
@@ -217,8 +292,8 @@ impl Service {
 
     /// Returns whether the leader has room to queue further writes for its followers. If that runs short, it asks them more often,
     /// since they may only seem to be behind.
-    pub(super) fn poll_queue_room(&self) -> bool {
-        let share = self.guard.queue_share(self.control.clock().now());
+    pub(super) fn poll_queue_room(&self, now: Nanos) -> bool {
+        let share = self.guard.queue_share(now);
         if share > HURRY_QUEUE_SHARE {
             self.hurry();
             self.hurry.lock().start = Instant::now();
@@ -258,8 +333,8 @@ impl Service {
                 readings = [readings[1], (Instant::now(), self.guard.settled_bytes())];
             }
             // A balancer shows its members only to new connections.
-            let may_be_cut_off = self.key_numbers.is_some() && !self.board.lock().members[member].status.serves;
-            connection.take_if(|_| self.point.is_attached() && asked < FIRST_QUESTIONS || may_be_cut_off);
+            let may_be_cut_off = self.key_numbers.is_some() && self.is_of_no_use(member);
+            connection.take_if(|_| self.is_attached && asked < FIRST_QUESTIONS || may_be_cut_off);
             self.board.lock().members[member].asked_at = Some(self.control.clock().now());
             let checkpoint = self.guard.checkpoint(self.control.clock().now());
             let is_reused = connection.is_some();
@@ -269,6 +344,11 @@ impl Service {
                 status = self.ask(member, &mut connection);
             }
             self.guard.note_progress(member, checkpoint, &status);
+            if let Ok(MemberStatus { topology: Some(topology), term, .. }) = &status
+                && (topology.own.is_some() || self.board.lock().is_routed)
+            {
+                self.directory.note(&self.addresses[member], *term, topology);
+            }
             if let Some(status) = status.as_mut().ok().filter(|status| !status.is_learner) {
                 let told = told.get_or_insert_with(|| self.ask_limits(member));
                 self.guard.note(member, status, told, readings[0].1);
@@ -280,7 +360,14 @@ impl Service {
             let is_unreachable = status.as_ref().is_err_and(|error| error.kind() != ErrorKind::Other);
             let is_down = !self.board.lock().members[member].status.serves;
             // A leader that is merely slow stays one until another is elected.
-            if !is_slow || (self.point.is_attached() || is_down) && !self.is_closed() {
+            let is_news = !is_slow || (self.is_attached || is_down) && !self.is_closed();
+            // The end of a driver says nothing about the members.
+            let is_of_driver = self.point.has_driver()
+                && self.control.window().is_some()
+                && status
+                    .as_ref()
+                    .is_err_and(|error| is_disconnect(error) || error.kind() == ErrorKind::ConnectionRefused);
+            if is_news && !is_of_driver {
                 self.note(member, status);
             }
             if is_unreachable && !self.is_closed() {
@@ -291,6 +378,14 @@ impl Service {
                 return;
             }
         }
+    }
+
+    /// Returns whether the last status of an endpoint was that of a member which takes no commands.
+    fn is_of_no_use(&self, member: usize) -> bool {
+        let board = self.board.lock();
+        let needs_leader = self.database().is_some() && self.addresses.len() == 1;
+        let status = &board.members[member].status;
+        !board.is_routed && (!status.serves || needs_leader && !status.leads)
     }
 
     /// Looks a member's name up, unless that was done a moment ago. Only the pollers do so, because it would block a client.
@@ -307,11 +402,11 @@ impl Service {
     /// Waits for the time of the next question. Returns false if the service is closed.
     fn pause(&self, member: usize) -> bool {
         // Each login costs a member a tenth of a second, and a refused one may lock the user out.
-        let is_refused = self.point.is_attached() && self.board.lock().members[member].is_passed_over();
+        let is_refused = self.is_attached && self.board.lock().members[member].is_passed_over();
         let until = Instant::now() + if is_refused { REFUSED_PAUSE } else { Duration::ZERO };
         let mut hurry = self.hurry.lock();
         while !self.is_closed() {
-            let slow_pause = if self.point.is_attached() { self.info.status_pause } else { SIZE_DELAY };
+            let slow_pause = if self.is_attached { self.info.status_pause } else { SIZE_DELAY };
             let fast_pause = (hurry.start.elapsed() / OUTAGE_PER_PAUSE).clamp(FAST_PAUSE, slow_pause);
             let pause = if Instant::now() < hurry.end { fast_pause } else { slow_pause };
             self.hurried.wait_for(&mut hurry, pause);
@@ -336,7 +431,9 @@ impl Service {
         let gives_up = &mut || {
             // The old address of a member that has moved may drop packets silently.
             self.resolve(member, &mut resolved_at);
-            began.elapsed() > STATUS_PATIENCE || self.is_closed() || self.addresses[member].has_left(peer)
+            began.elapsed() > STATUS_PATIENCE
+                || self.is_closed()
+                || peer.is_some_and(|peer| self.addresses[member].has_left(peer))
         };
         let successor = self.board.lock().members[member].successor.take();
         if let Some(id) = successor.map(|successor| self.board.lock().members[successor].status.id) {
@@ -347,11 +444,13 @@ impl Service {
             reply = connection.ask(&[SystemRequest::Status], gives_up)?.remove(0);
         }
         *kept = Some(connection).filter(MemberConnection::is_ready);
+        self.status_in(reply)
+    }
+
+    fn status_in(&self, reply: SystemReply) -> io::Result<MemberStatus> {
         match reply {
             SystemReply::Status(status) => Ok(status),
-            SystemReply::Refused(why) | SystemReply::Unknown(why)
-                if self.point.has_driver() && self.point.is_attached() =>
-            {
+            SystemReply::Refused(why) | SystemReply::Unknown(why) if self.point.has_driver() && self.is_attached => {
                 Err(io::Error::new(ErrorKind::HostUnreachable, why))
             }
             SystemReply::Refused(why) | SystemReply::Unknown(why) => Err(io::Error::other(why)),
@@ -376,7 +475,7 @@ impl Service {
                 _ => None,
             }
         };
-        let questions = self.info.limit_questions.iter().filter(|_| self.point.is_attached());
+        let questions = self.info.limit_questions.iter().filter(|_| self.is_attached);
         let answers = questions.filter_map(|question| ask(question(&self.settings_for(member))));
         let merged = answers.reduce(|first, next| MemberStatus {
             max_connections: first.max_connections.or(next.max_connections),
@@ -386,6 +485,16 @@ impl Service {
         });
         merged.unwrap_or_default()
     }
+}
+
+/// Returns the settings of a session with a node that a member has named. It counts as an endpoint, so that the password reaches it in
+/// plain text only if that is allowed.
+fn for_node(settings: &SystemSettings, address: &MemberAddress) -> SystemSettings {
+    let mut settings = SystemSettings { origin: address.origin(), ..settings.clone() };
+    if settings.is_attached() {
+        settings.endpoints.extend(address.endpoint.clone());
+    }
+    settings
 }
 
 /// Returns whether an error only says that the member has closed a connection.

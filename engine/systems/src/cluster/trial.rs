@@ -34,6 +34,7 @@ use crate::adapter::connection::MemberConnection;
 use crate::adapter::{SystemReply, SystemRequest};
 use crate::described::description::Description;
 use crate::described::encoding::sample_value;
+use crate::described::quoting::quote;
 
 mod cache;
 mod durability;
@@ -255,7 +256,13 @@ impl<'a> Trial<'a> {
             });
             let latency = tried_at.elapsed();
             self.cluster.look(self.goes_on)?;
-            let quote = transcript.borrow().quote();
+            let quote = match (&asked, self.cluster.service.database()) {
+                (_, None) => transcript.borrow().quote(),
+                (Ok((SystemReply::Value(Some(value)), _)), _) => format!("a read returned {}", quote(value)),
+                (Ok((SystemReply::Value(None), _)), _) => "a read found nothing".into(),
+                (Ok((SystemReply::Done, _)), _) => "a write was acknowledged".into(),
+                _ => "the login is that of `client_user` and {secret}".into(),
+            };
             // The operator of a running cluster needs the server's reason, and the author of a description also its request.
             let is_attached = self.cluster.members.is_none();
             let failure = |kind, problem: &str, why: &dyn Display| {
@@ -293,11 +300,16 @@ impl<'a> Trial<'a> {
     }
 
     fn leader(&self) -> usize {
-        self.cluster.service.entry().0.unwrap_or(self.cluster.service.settings.first_leader)
+        let leader = self.cluster.service.board.lock().leader;
+        leader.or(self.cluster.service.entry().0).unwrap_or(self.cluster.service.settings.first_leader)
     }
 
     fn connect(&self, member: usize, transcript: &Rc<RefCell<Transcript>>) -> io::Result<MemberConnection> {
         let service = &self.cluster.service;
+        // Its messages are binary, or have a login.
+        if service.database().is_some() {
+            return self.cluster.network.at(service.node_beside(member), || service.connect(member))?;
+        }
         let recorder =
             Recorder::new(service.info.adapter.session(&service.settings_for(member)), Rc::clone(transcript));
         let open = || MemberConnection::open(&service.addresses[member], Box::new(recorder));

@@ -19,6 +19,7 @@ use super::service::{SCRATCH_KEYS, Service};
 use crate::adapter::connection::MemberConnection;
 use crate::adapter::values::fill_with_letters;
 use crate::adapter::{SystemReply, SystemRequest};
+use crate::described::database::Database;
 
 /// A connection to whichever member takes writes.
 pub(super) struct Upkeep<'a> {
@@ -62,8 +63,23 @@ impl<'a> Upkeep<'a> {
         Some(self.ask(&[SystemRequest::Get(path)]).ok()? != [SystemReply::Value(None)])
     }
 
+    /// Creates the table for the run's keys, if the system needs that.
+    pub(super) fn create_table(&mut self) -> io::Result<()> {
+        if self.service.database() != Some(Database::Postgres) {
+            return Ok(());
+        }
+        // A table whose creation has had no response may be there all the same.
+        self.service.has_keys.store(true, Ordering::Relaxed);
+        let created = self.ask(&[SystemRequest::Create(&self.service.layout.prefix)]);
+        if created.as_ref().is_err_and(|error| error.kind() == ErrorKind::PermissionDenied) {
+            self.service.has_keys.store(false, Ordering::Relaxed);
+        }
+        created.map(drop)
+    }
+
     /// Creates the keys of the trial and the warm-up, if the system needs that.
     pub(super) fn create_scratch_keys(&mut self) -> io::Result<()> {
+        self.create_table()?;
         let Service { info, scratch, .. } = self.service;
         if !info.needs_keys {
             return Ok(());
@@ -134,7 +150,7 @@ impl<'a> Upkeep<'a> {
             )?;
             service.guard.settle(bytes);
             // Otherwise the load would begin by waiting for the followers' status.
-            service.poll_queue_room();
+            service.poll_queue_room(service.control.clock().now());
             service.control.preloaded(keys.len() as u64);
         }
         Ok(())
@@ -206,10 +222,10 @@ impl<'a> Upkeep<'a> {
         Ok(())
     }
 
-    /// Removes the keys of a described system. A driver may do that at once, as by dropping a table.
+    /// Removes the keys of a described system. A database or a driver may do that at once, by dropping a table.
     pub(super) fn remove_each_key(&mut self, presence: KeyPresence) -> io::Result<()> {
         let Service { point, layout, .. } = self.service;
-        if point.has_driver() {
+        if point.has_driver() || self.service.has_table() {
             match self.ask(&[SystemRequest::DeleteAll(&layout.prefix)]) {
                 // The reply `failed`, which a driver gives to a request that it lacks.
                 Err(error) if error.kind() == ErrorKind::PermissionDenied => {}

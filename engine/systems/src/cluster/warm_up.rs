@@ -166,7 +166,9 @@ impl<'a> Load<'a> {
             service,
             connection: None,
             open: FxHashMap::default(),
-            max_open: OUTSTANDING.min(service.connections().unwrap_or(OUTSTANDING)).min(service.guard.max_open()),
+            max_open: OUTSTANDING
+                .min(service.pool().map_or(OUTSTANDING, |it| it.connections * it.pipeline))
+                .min(service.guard.max_open()),
             // Large values would only fill the disk. They take the same path through the code.
             value_bytes: service.point.payloads().mean().min(MAX_VALUE_BYTES),
             prng: Prng::new(0),

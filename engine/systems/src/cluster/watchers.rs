@@ -137,7 +137,7 @@ impl Watcher {
             let turned = connection.turn(true);
             self.take_replies(&mut connection)?;
             turned?;
-            if service.addresses[member].has_left(connection.peer()) {
+            if connection.peer().is_some_and(|peer| service.addresses[member].has_left(peer)) {
                 break;
             }
             if connection.received_bytes() >= noted_bytes + MIN_PROGRESS_BYTES {

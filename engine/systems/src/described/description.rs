@@ -8,6 +8,7 @@ use quorumbench_config::spec::parsing::template::Template;
 use quorumbench_config::spec::{DescriptionFacts, DescriptionFile, Durability, Point};
 use quorumbench_protocols::SettingError;
 
+use super::database::{Database, MemberLogin};
 use super::http::HttpSession;
 use super::http::api::HttpApi;
 use super::lines::{LinesSession, driver_token};
@@ -57,7 +58,13 @@ pub struct Description {
     /// True if a template passes `cluster.election_timeout` on.
     pub(crate) takes_election_timeout: bool,
     pub(crate) takes_heartbeat: bool,
+    /// Conditions on the settings of started members.
+    pub(crate) constraints: Vec<Template>,
     pub(crate) wire: Wire,
+    /// The user as which clients log in to the started members of a database.
+    pub(crate) client_user: Option<String>,
+    /// True if each member of a database takes writes.
+    pub(crate) is_leaderless: bool,
 }
 
 /// A program or a library that must be installed.
@@ -77,6 +84,7 @@ pub(crate) struct Need {
 pub(crate) enum Wire {
     Lines,
     Http(Box<HttpApi>),
+    Database(Database),
     /// The protocol of a built-in system.
     Of(&'static dyn System),
 }
@@ -95,7 +103,7 @@ impl Description {
             file: &self.file,
             has_status: self.has_status(),
             has_driver: self.driver.is_some(),
-            has_text_protocol: self.has_text_protocol(),
+            has_own_wire: self.has_own_wire(),
             takes_election_timeout: self.takes_election_timeout,
             takes_heartbeat: self.takes_heartbeat,
             durability: self.durability,
@@ -106,13 +114,17 @@ impl Description {
         if let Wire::Http(api) = &self.wire { Some(api) } else { None }
     }
 
-    /// Returns whether members tell their role. Otherwise each one that takes a write counts as the leader.
-    pub(crate) fn has_status(&self) -> bool {
-        self.http().is_none_or(|api| api.status.is_some())
+    pub(crate) fn database(&self) -> Option<Database> {
+        if let Wire::Database(database) = self.wire { Some(database) } else { None }
     }
 
-    /// Returns whether its wire protocol is `lines` or HTTP, in which a read may have to wait for a leader, but a status does not.
-    pub(crate) fn has_text_protocol(&self) -> bool {
+    /// Returns whether members tell their role. Otherwise each one that takes a write counts as the leader.
+    pub(crate) fn has_status(&self) -> bool {
+        !self.is_leaderless && self.http().is_none_or(|api| api.status.is_some())
+    }
+
+    /// Returns whether its wire protocol is not that of a built-in system. In those, a read may have to wait for a leader, but a status does not.
+    pub(crate) fn has_own_wire(&self) -> bool {
         !matches!(self.wire, Wire::Of(_))
     }
 
@@ -120,6 +132,27 @@ impl Description {
     pub(crate) fn setup_session(&self, settings: &SystemSettings, index: usize) -> Option<Box<dyn SystemSession>> {
         let api = self.http().filter(|api| index < api.setup.len())?;
         Some(self.http_session(api, settings, Some(index)))
+    }
+
+    fn database_session(
+        &self,
+        database: Database,
+        settings: &SystemSettings,
+        is_for_status: bool,
+    ) -> Box<dyn SystemSession> {
+        let login = MemberLogin { user: self.client_user.as_deref(), has_secret: self.has_secret };
+        database.session(settings, &self.name, login, is_for_status, max_reply_bytes(settings))
+    }
+
+    /// Gives a sample session the defaults of the wire protocol's keys and of the description's, which no config has registered.
+    #[cfg(any(test, feature = "fuzzing"))]
+    pub(crate) fn with_defaults(&self, mut settings: SystemSettings) -> SystemSettings {
+        let of_wire = self.database().into_iter().flat_map(Database::settings).map(|it| (it.name, it.default));
+        for (name, default) in of_wire.chain(self.settings.iter().map(|(name, default)| (&**name, &**default))) {
+            settings.own =
+                settings.own.with(name, quorumbench_protocols::Setting::Text(default.trim_matches('"').into()));
+        }
+        settings
     }
 
     fn http_session(&self, api: &HttpApi, settings: &SystemSettings, setup: Option<usize>) -> Box<dyn SystemSession> {
@@ -155,12 +188,17 @@ impl System for Description {
                 Box::new(LinesSession::new(settings.member, max_reply_bytes(settings), token))
             }
             Wire::Http(api) => self.http_session(api, settings, None),
+            Wire::Database(database) => self.database_session(*database, settings, false),
             Wire::Of(adapter) => adapter.session(settings),
         }
     }
 
     fn status_session(&self, settings: &SystemSettings) -> Box<dyn SystemSession> {
-        if let Wire::Of(adapter) = self.wire { adapter.status_session(settings) } else { self.session(settings) }
+        match self.wire {
+            Wire::Database(database) => self.database_session(database, settings, true),
+            Wire::Of(adapter) => adapter.status_session(settings),
+            Wire::Lines | Wire::Http(_) => self.session(settings),
+        }
     }
 
     fn accepts(&self, settings: &SystemSettings) -> Result<(), SettingError> {

@@ -1,6 +1,6 @@
 //! Keys and values as plain text, which needs no escaping in a line, a URL, a form or JSON.
 
-use bytes::{BufMut as _, Bytes, BytesMut};
+use bytes::{Bytes, BytesMut};
 
 use crate::adapter::values::{VERSION_BYTES, fill_with_letters, value_with};
 
@@ -8,26 +8,41 @@ use crate::adapter::values::{VERSION_BYTES, fill_with_letters, value_with};
 pub(crate) const MIN_UNIQUE_VALUE_BYTES: usize = 2 * VERSION_BYTES;
 
 /// Appends the key of a path such as `/quorumbench/RUN/17`, which is `quorumbench-RUN-17`.
-pub(super) fn put_key(output: &mut BytesMut, path: &str) {
+pub(crate) fn put_key(output: &mut BytesMut, path: &str) {
     let start = output.len();
-    output.put_slice(path.trim_start_matches('/').as_bytes());
-    output[start..].iter_mut().filter(|byte| **byte == b'/').for_each(|byte| *byte = b'-');
+    output.extend_from_slice(without_root(path).as_bytes());
+    // Without a branch, the compiler handles many bytes at once.
+    for byte in &mut output[start..] {
+        *byte = if *byte == b'/' { b'-' } else { *byte };
+    }
+}
+
+/// Returns the number of bytes that [`put_key`] appends.
+pub(super) fn key_bytes(path: &str) -> usize {
+    without_root(path).len()
 }
 
 /// Returns the key of a path, as [`put_key`] writes it.
 pub(crate) fn key_text(path: &str) -> String {
-    path.trim_start_matches('/').replace('/', "-")
+    without_root(path).replace('/', "-")
+}
+
+fn without_root(path: &str) -> &str {
+    path.strip_prefix('/').unwrap_or(path)
 }
 
 /// Appends a value of the same length. The load's values have a binary version, and then only letters; the version's
 /// hexadecimal digits take the place of itself and as many letters.
 pub(super) fn put_value(output: &mut BytesMut, value: &[u8]) {
-    let digits = value.len().min(MIN_UNIQUE_VALUE_BYTES);
-    for digit in 0..digits {
-        let shift = if digit % 2 == 0 { 4 } else { 0 };
-        output.put_u8(HEX_DIGITS[usize::from(value[digit / 2] >> shift & 0xf)]);
+    let mut digits = [[0; 2]; VERSION_BYTES];
+    for (pair, byte) in digits.iter_mut().zip(value) {
+        *pair = [HEX_DIGITS[usize::from(byte >> 4)], HEX_DIGITS[usize::from(byte & 0xf)]];
     }
-    output.put_slice(&value[digits..]);
+    let length = value.len().min(MIN_UNIQUE_VALUE_BYTES);
+    let end = output.len() + length;
+    output.extend_from_slice(digits.as_flattened());
+    output.truncate(end);
+    output.extend_from_slice(&value[length..]);
 }
 
 /// Returns the value that was written as this text; `None` for an empty text. Any other text stays as it is, and so matches no

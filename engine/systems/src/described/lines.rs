@@ -5,7 +5,7 @@ use std::fmt::Write as _;
 use std::io;
 use std::sync::LazyLock;
 
-use bytes::{Buf as _, BufMut as _};
+use bytes::Buf as _;
 use quorumbench_node::settings::quoting::brief;
 use rustc_hash::FxHashMap;
 
@@ -94,15 +94,17 @@ impl SystemSession for LinesSession {
         let wire_id = self.token.take().unwrap_or(id);
         self.open.insert(wire_id, (id, verb));
         let output = &mut buffers.output;
-        let _ = write!(output, "{wire_id} {} ", verb.name());
+        for text in [itoa::Buffer::new().format(wire_id), " ", verb.name(), " "] {
+            output.extend_from_slice(text.as_bytes());
+        }
         put_key(output, key);
         if let SystemRequest::Put(_, value) = request {
-            output.put_u8(b' ');
+            output.extend_from_slice(b" ");
             put_value(output, value);
         } else if verb == Verb::Status {
             let _ = write!(output, "{}", self.member);
         }
-        output.put_u8(b'\n');
+        output.extend_from_slice(b"\n");
     }
 
     fn exchange(&mut self, buffers: &mut SessionBuffers) -> io::Result<()> {

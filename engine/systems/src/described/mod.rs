@@ -1,7 +1,9 @@
 //! Systems that a user describes in a TOML file: the parser of that file, the commands that start a member, the wire protocols
-//! `lines` and HTTP, and the results that only these systems have. The rules and the check of all systems apply to them too.
+//! `lines`, HTTP and those of databases, and the results that only these systems have. The rules and the check of all systems apply to them too.
 
 pub(crate) mod commands;
+mod constraint;
+pub(crate) mod database;
 pub(crate) mod description;
 pub(crate) mod encoding;
 pub(crate) mod http;
@@ -31,8 +33,10 @@ use quorumbench_protocols::Feature;
 use crate::adapter::keys::{ACCESS_SETTINGS, SYSTEM_SETTINGS};
 use crate::adapter::secret::add_login;
 use crate::described::commands::sample_settings;
+use crate::described::database::{Database, POOL};
 use crate::described::description::{CONNECTIONS, Description};
 use crate::described::encoding::MIN_UNIQUE_VALUE_BYTES;
+use crate::described::placeholders::setting_text;
 use crate::described::programs::Programs;
 use crate::info::SystemInfo;
 
@@ -85,12 +89,13 @@ pub fn check_needs(points: &[Point]) -> Result<(), String> {
 
 /// Describes a system. `lender` is the built-in one whose wire protocol it has.
 fn info(description: &'static Description, lender: Option<ProtocolName>) -> ProtocolInfo {
-    let facts = SystemFacts {
+    let of_others = SystemFacts {
         usual_port: lender.and_then(|lender| lender.info().system?.usual_port),
         connections_key: description.http().map(|_| CONNECTIONS),
-        described: Some(description.facts()),
         ..SystemFacts::NONE
     };
+    let of_wire = description.database().map_or(of_others, Database::facts);
+    let facts = SystemFacts { described: Some(description.facts()), ..of_wire };
     let mut system = SystemInfo { facts, description: Some(description), ..SystemInfo::new(description) };
     if let Some(SystemInfo { needs_keys, stale_reads, removal, .. }) = lender.and_then(SystemInfo::of) {
         system = SystemInfo { needs_keys, stale_reads, removal, ..system };
@@ -101,8 +106,17 @@ fn info(description: &'static Description, lender: Option<ProtocolName>) -> Prot
         settings.extend(ACCESS_SETTINGS);
     }
     settings.extend(description.http().map(|_| CONNECTIONS_SETTING));
+    settings.extend(description.database().iter().flat_map(|it| [&POOL].into_iter().chain(it.settings())));
     for (name, default) in &description.settings {
-        settings.push(OwnSetting::new(name, SettingForm::Axis, default, "a setting of the system's description"));
+        match settings.iter_mut().find(|setting| setting.name == name) {
+            Some(of_wire) => of_wire.default = default,
+            None => settings.push(OwnSetting::new(
+                name,
+                SettingForm::Axis,
+                default,
+                "a setting of the system's description",
+            )),
+        }
     }
     let features: &[Feature] = match lender {
         Some(info) => {
@@ -123,7 +137,8 @@ fn info(description: &'static Description, lender: Option<ProtocolName>) -> Prot
 fn conflict(point: &Point) -> Option<Conflict> {
     let description = Description::of(point)?;
     let system = point.cluster.protocol;
-    let own_key = |name| Spec::keys().iter().copied().find(|key| key.section == system.name() && key.name == name);
+    let own_key =
+        |name: &str| Spec::keys().iter().copied().find(|key| key.section == system.name() && key.name == name);
     let refused = |key: &'static Key, why: &str, help: &str| {
         Some(Conflict { keys: [key, &PROTOCOL], message: format!("{key} {why}"), help: help.into() })
     };
@@ -134,7 +149,7 @@ fn conflict(point: &Point) -> Option<Conflict> {
             &format!("name a running cluster with --set {system}.endpoints=HOST:PORT,..., or add `start`"),
         );
     }
-    if description.has_text_protocol() && point.payloads().smallest() == 0 {
+    if description.has_own_wire() && point.payloads().smallest() == 0 {
         return refused(
             &PAYLOAD,
             &format!("has empty values, which {system} cannot tell from absent keys"),
@@ -144,14 +159,39 @@ fn conflict(point: &Point) -> Option<Conflict> {
     if description.driver.is_some() && point.cluster.entry != EntryName::Leader {
         return refused(&ENTRY, &format!("chooses a member, but the driver of {system} does that"), "leave it out");
     }
-    if point.reads.mode == ReadsMode::Stale && description.http()?.stale_get.is_none() {
+    if let Some(database) = description.database() {
+        if point.cluster.entry == EntryName::Forward && !description.is_leaderless {
+            return refused(
+                &ENTRY,
+                &format!("sends writes to followers, which {system} does not forward"),
+                "leave it out",
+            );
+        } else if let Err(error) = database.accepts(point) {
+            let (why, help) = error.reason.split_once("; ")?;
+            return refused(own_key(&error.name)?, why, help);
+        }
+    }
+    let value_of = |name: &str| setting_text(&point.settings, name);
+    if let Some(broken) = description.constraints.iter().find(|it| constraint::holds(it, &value_of) != Some(true)) {
+        let changed = point.changed_settings();
+        let names = || broken.placeholders();
+        let name = names().find(|name| changed.iter().any(|(other, _)| other == name)).or_else(|| names().next())?;
+        let [rule, values] = [broken.fill(&|name| Some(name.into())), broken.fill(&value_of)].map(|it| it.to_text());
+        return refused(
+            own_key(name)?,
+            &format!("breaks the rule {rule}, with {values}"),
+            "change these settings until it holds",
+        );
+    }
+    if point.reads.mode == ReadsMode::Stale && description.http().is_some_and(|api| api.stale_get.is_none()) {
         return refused(&MODE, "is \"stale\", but the description has no such read", "add `http.stale_get` to it");
     }
-    let connections = point.settings.count(CONNECTIONS).ok()?;
+    let pool_key = point.pool_key()?;
+    let connections = point.settings.count(pool_key.name).ok()?;
     let min = point.load.clients as u64;
     if !(min..=MAX_CONNECTIONS as u64).contains(&connections) {
         return refused(
-            own_key(CONNECTIONS)?,
+            pool_key,
             &format!("must be from {min}, which is {CLIENTS}, to {MAX_CONNECTIONS}"),
             "change it",
         );

@@ -10,9 +10,10 @@ use quorumbench_config::spec::{DescriptionFile, Durability, Kind, Source, SpecEr
 use quorumbench_config::spec::{check_name, check_protocol_name};
 use quorumbench_config::text::folded;
 
-use super::parse_http;
+use super::database::{Database, POOL};
 use super::reader::{Entry, Table, parse_toml};
 use super::scope::{Place, Scope};
+use super::{constraint, parse_http};
 use crate::adapter::keys::{PLAINTEXT_PASSWORD, SYSTEM_SETTINGS};
 use crate::described::description::{CONNECTIONS, Description, Need, Wire};
 use crate::described::placeholders::{DURABILITY, ELECTION_MS, HEARTBEAT_MS, MemberList, OF_DRIVER};
@@ -20,9 +21,9 @@ use crate::info::SystemInfo;
 use crate::{etcd, zookeeper};
 
 #[rustfmt::skip]
-const KEYS: [&str; 20] = [
+const KEYS: [&str; 23] = [
     "name", "start", "first", "join", "sidecar", "setup", "driver", "user", "image", "path", "needs", "durability", "wire",
-    "settings", "lists", "files", "env", "overrides", "http", "challenge_response",
+    "settings", "lists", "files", "env", "overrides", "http", "challenge_response", "constraints", "client_user", "leaderless",
 ];
 
 /// Returns a description, and the built-in system whose wire protocol it has.
@@ -61,7 +62,12 @@ pub(crate) fn parse(file: &DescriptionFile) -> Result<(Description, Option<Proto
         _ => {}
     }
     let (wire, lender) = wire(&table, &mut scope)?;
-    if let Some(unused) = setting_entries.iter().chain(&list_entries).find(|entry| !scope.is_used(entry.name)) {
+    let database = if let Wire::Database(database) = wire { Some(database) } else { None };
+    check_keys_of_database(&table, &setting_entries, database)?;
+    let is_of_wire = |name| database.is_some_and(|it| it.settings().iter().any(|setting| setting.name == name));
+    let is_unused = |entry: &&Entry<'_>| !scope.is_used(entry.name);
+    let of_templates = setting_entries.iter().filter(|entry| !is_of_wire(entry.name));
+    if let Some(unused) = of_templates.chain(&list_entries).find(is_unused) {
         return Err(unused.name_error(
             "is used by no template",
             &format!("write {{{}}} where it belongs, or leave it out", unused.name),
@@ -91,7 +97,10 @@ pub(crate) fn parse(file: &DescriptionFile) -> Result<(Description, Option<Proto
         durability: durability(&table, &scope)?,
         takes_election_timeout: scope.is_used(ELECTION_MS),
         takes_heartbeat: scope.is_used(HEARTBEAT_MS),
+        constraints: table.get("constraints").map_or(Ok(Vec::new()), |entry| constraints(entry, &scope))?,
         wire,
+        client_user: table.get("client_user").map(|entry| entry.text().map(str::to_owned)).transpose()?,
+        is_leaderless: table.get("leaderless").map_or(Ok(false), Entry::switch)?,
     };
     Ok((description, lender))
 }
@@ -200,7 +209,10 @@ fn start(table: &Table<'_>, scope: &mut Scope) -> Result<Vec<Template>, SpecErro
         let help = "add `start`; the user to authenticate as is set with --set NAME.user=USER";
         return Err(user.name_error("is the user of members that the run starts", help));
     }
-    if ["first", "join", "sidecar", "setup", "image", "files", "env"].iter().any(|key| table.get(key).is_some()) {
+    if ["first", "join", "sidecar", "setup", "image", "files", "env", "client_user", "constraints"]
+        .iter()
+        .any(|key| table.get(key).is_some())
+    {
         table.required("start", "[\"./server\", \"--listen={client}\"]")?;
     }
     Ok(Vec::new())
@@ -317,14 +329,45 @@ fn wire(table: &Table<'_>, scope: &mut Scope) -> Result<(Wire, Option<ProtocolNa
     if table.get("http").is_some() {
         return Err(entry.error("names another wire protocol than `[http]`", "leave one out"));
     }
+    if let Some(database) = Database::ALL.into_iter().find(|database| database.name() == name) {
+        return Ok((Wire::Database(database), None));
+    }
     let lender = [&etcd::INFO, &zookeeper::INFO].into_iter().find(|info| info.name == name).map(ProtocolName::of);
     match lender.zip(lender.and_then(SystemInfo::of)) {
         Some((lender, system)) => Ok((Wire::Of(system.adapter), Some(lender))),
         None => Err(entry.error(
-            "must be \"lines\", \"http\", \"etcd\" or \"zookeeper\"",
-            "a system with another protocol, such as RESP or its own gRPC, needs a `driver`",
+            "must be \"lines\", \"http\", \"resp\", \"postgres\", \"mongodb\", \"etcd\" or \"zookeeper\"",
+            "a system with another protocol, such as its own gRPC, needs a `driver`",
         )),
     }
+}
+
+/// Refuses the keys that only the wire protocol of a database has, if there is none; and otherwise a setting with the name of its pool.
+fn check_keys_of_database(
+    table: &Table<'_>,
+    settings: &[Entry<'_>],
+    database: Option<Database>,
+) -> Result<(), SpecError> {
+    let of_database = ["client_user", "leaderless"].into_iter().find_map(|key| table.get(key));
+    match (database, of_database, settings.iter().find(|entry| entry.name == POOL.name)) {
+        (None, Some(entry), _) => {
+            Err(entry.name_error("needs the `wire` \"resp\", \"postgres\" or \"mongodb\"", "leave it out"))
+        }
+        (Some(_), _, Some(entry)) => {
+            Err(entry.name_error("is a key of the wire protocol", "set it in `overrides`, or with --set NAME.pool=N"))
+        }
+        _ => Ok(()),
+    }
+}
+
+fn constraints(entry: &Entry<'_>, scope: &Scope) -> Result<Vec<Template>, SpecError> {
+    let conditions: Vec<Template> = texts(entry)?.iter().map(|text| Template::parse(text)).collect();
+    let sample = |name: &str| scope.settings.iter().any(|own| own == name).then(|| "1".into());
+    if conditions.iter().any(|it| it.is_filled() || constraint::holds(it, &sample).is_none()) {
+        let help = "write settings and numbers with +, *, and <= or >=, as in \"{wait} + 2 * {retry} <= {ttl}\"";
+        return Err(entry.error("has an item that is no comparison of settings", help));
+    }
+    Ok(conditions)
 }
 
 fn durability(table: &Table<'_>, scope: &Scope) -> Result<Option<Durability>, SpecError> {

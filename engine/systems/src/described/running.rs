@@ -5,9 +5,10 @@ use quorumbench_config::spec::parsing::logins::announces_login;
 use quorumbench_config::spec::parsing::template::Template;
 use quorumbench_protocols::SettingError;
 
-use super::description::Description;
+use super::description::{Description, Wire};
 use super::http::api::{HttpApi, HttpRequest, NUMBER, OF_KEY, OF_VALUE};
 use super::placeholders::{ENDPOINTS, FOLDER, HERE, OF_ACCESS, OF_DRIVER, OF_ENDPOINT, SECRET};
+use crate::adapter::SystemSettings;
 use crate::adapter::secret::{PASSWORD, password, user};
 use crate::adapter::tls::has_tls;
 
@@ -15,7 +16,7 @@ impl Description {
     /// Refuses a point that this description cannot measure, or one with a key that would have no effect.
     pub(crate) fn accepts_endpoints(&self, point: &Point) -> Result<(), SettingError> {
         let refuse = |why: &str| Err(SettingError::new(ENDPOINTS, why));
-        if self.has_text_protocol() && !point.endpoints_path().is_empty() {
+        if self.has_own_wire() && !point.endpoints_path().is_empty() {
             return refuse(
                 "ends with a path; write only HOST:PORT, since paths and databases are part of the description",
             );
@@ -64,6 +65,9 @@ impl Description {
         if self.driver.is_some() {
             return password().is_some() && !self.has_challenge_response;
         }
+        if let Some(database) = self.database() {
+            return database.sends_password(&SystemSettings::of(point));
+        }
         let is_sent = self.http().is_some() && (self.clients_use(SECRET) || user(&point.settings).is_some());
         is_sent && password().is_some() || !self.written_logins().is_empty()
     }
@@ -104,7 +108,7 @@ impl Description {
             ));
         }
         if self.driver.is_none() {
-            if has_user && self.has_text_protocol() && self.http().is_none() {
+            if has_user && matches!(self.wire, Wire::Lines) {
                 return Err(SettingError::new(
                     "user",
                     "needs authentication, which `lines` lacks; use a client certificate",
@@ -146,6 +150,7 @@ impl Description {
             self.needed_templates().chain(of_status).flat_map(Template::placeholders).any(|each| each == name)
         };
         uses(name)
+            || self.database().is_some_and(|database| database.settings().iter().any(|setting| setting.name == name))
             || self.lists.iter().any(|list| uses(&list.name) && list.item.placeholders().any(|each| each == name))
     }
 

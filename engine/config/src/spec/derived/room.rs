@@ -96,12 +96,12 @@ impl Point {
         }
     }
 
-    /// Gives each user of a closed loop a connection.
+    /// Gives each user of a closed loop a connection, or a place in the pipeline of one.
     fn fit_connections(&mut self) {
         if let (Arrival::Closed { outstanding }, Some(connections)) = (self.load.arrival, self.auto_connections())
             && !self.is_attached()
         {
-            self.set_connections(connections.max(outstanding));
+            self.set_connections(connections.max(outstanding.div_ceil(self.pipeline().max(1))));
         }
     }
 

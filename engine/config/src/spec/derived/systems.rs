@@ -28,13 +28,19 @@ impl Point {
         self.cluster.protocol.info().system?.described
     }
 
-    /// Returns whether the point's clients speak `lines` or HTTP.
-    pub fn has_text_protocol(&self) -> bool {
-        self.described().is_some_and(|facts| facts.has_text_protocol)
+    /// Returns whether a file describes the point's system, and its wire protocol is not that of a built-in one.
+    pub fn has_own_wire(&self) -> bool {
+        self.described().is_some_and(|facts| facts.has_own_wire)
     }
 
     pub fn has_driver(&self) -> bool {
         self.described().is_some_and(|facts| facts.has_driver)
+    }
+
+    /// Returns the most commands that are open on one connection of a pool.
+    pub fn pipeline(&self) -> usize {
+        let key = self.cluster.protocol.info().system.and_then(|facts| facts.pipeline_key);
+        key.and_then(|key| self.settings.count(key).ok()).map_or(1, |count| count as usize)
     }
 
     /// Returns the text of one of the system's own keys, unless it is left at `auto`.

@@ -30,16 +30,17 @@ macro_rules! system {
 impl BundledSystem {
     /// All of them, in the order of `quorumbench list`.
     pub const ALL: &[Self] = &[
-        system!("postgres", "postgres_driver.py", "postgres_setup.py", "lines.py"),
-        system!("mongodb", "mongodb_driver.py", "mongodb_setup.py", "lines.py"),
-        system!("valkey", "valkey_driver.py", "valkey_setup.py", "lines.py"),
+        system!("postgres", "postgres_setup.py"),
+        system!("mongodb", "mongodb_setup.py"),
+        system!("valkey", "valkey_setup.py", "lines.py"),
+        system!("valkey-cluster", "valkey_setup.py", "lines.py"),
         system!("consul"),
     ];
 
     /// Finds one by its name, in any letter case.
     pub fn named(name: &Path) -> Option<&'static Self> {
-        let name = name.to_str().filter(|name| name.chars().all(char::is_alphanumeric))?;
-        Self::ALL.iter().find(|system| system.name == folded(name))
+        let name = name.to_str().filter(|name| name.chars().all(|c| c.is_alphanumeric() || c == '-'))?;
+        Self::ALL.iter().find(|system| folded(system.name) == folded(name))
     }
 
     /// Lists the names of all, with a word such as `and` before the last.

@@ -29,8 +29,8 @@ pub struct DescriptionFacts {
     pub has_status: bool,
     /// True if a process beside each client talks to the members.
     pub has_driver: bool,
-    /// True if the clients speak `lines` or HTTP.
-    pub has_text_protocol: bool,
+    /// False if the clients speak the wire protocol of a built-in system.
+    pub has_own_wire: bool,
     pub takes_election_timeout: bool,
     pub takes_heartbeat: bool,
     /// `None` if a template passes `storage.durability` on.

@@ -31,13 +31,29 @@ pub(super) fn could_be_key(text: &str) -> bool {
 pub(super) fn check(key: &str, value: &str) -> Result<(), &'static str> {
     let is_name = || value.chars().all(|c| c.is_alphanumeric() || "-_.@+$#|".contains(c));
     match key {
-        "endpoints" if value.split([',', ' ']).any(has_more_than_address) => {
+        "endpoints" if is_connection_string(value) && !may_have_password(value) => Ok(()),
+        "endpoints" if is_connection_string(value) || value.split([',', ' ']).any(has_more_than_address) => {
             Err("contains credentials or options, which would be stored with the results")
         }
         "database" if value.contains([':', '@', '=']) => Err("takes a name, and no connection string"),
         "user" if !is_name() => Err("has a colon or another character that may begin a password"),
         _ => Ok(()),
     }
+}
+
+/// Returns whether a value of `endpoints` is the URL of a database, or has libpq's `key=value`. Its parser refuses unknown options.
+pub(super) fn is_connection_string(value: &str) -> bool {
+    let value = value.to_ascii_lowercase();
+    let has_scheme = value.split_once("://").is_some_and(|(scheme, _)| DATABASE_SCHEMES.contains(&scheme));
+    has_scheme || value.split(' ').any(|pair| pair.starts_with("host="))
+}
+
+fn may_have_password(connection_string: &str) -> bool {
+    let text = connection_string.to_ascii_lowercase();
+    let (scheme, rest) = text.split_once("://").unwrap_or_default();
+    // In a URL of Redis, a single word before the host is the password.
+    let takes_user = scheme.starts_with("postgres") || scheme.starts_with("mongodb");
+    text.contains("password") || rest.rsplit_once('@').is_some_and(|(login, _)| login.contains(':') || !takes_user)
 }
 
 /// Returns the start of the first value in a line of a text that an error at `at` must not quote.
@@ -97,4 +113,6 @@ const LOGIN_KEYS: [&str; 14] = [
     "env", "files", "driver", "setup", "needs", "overrides",
     "headers", "put", "get", "delete", "status",
 ];
+const DATABASE_SCHEMES: [&str; 8] =
+    ["postgres", "postgresql", "mongodb", "mongodb+srv", "redis", "rediss", "valkey", "valkeys"];
 const LOGIN_ENDINGS: [&str; 8] = ["password", "passwd", "token", "secret", "apikey", "auth", "authorization", "cookie"];

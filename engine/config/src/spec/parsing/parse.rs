@@ -187,7 +187,7 @@ fn check_login(written: &Written<'_>) -> Result<(), SpecError> {
         let value = Value::read(item, key).map_err(unfit)?;
         if let Err(flaw) = logins::check(key.name, &value.to_string()) {
             let help = "write only addresses in `endpoints` and a name in `user`, and put a password into the variable \
-                        QUORUMBENCH_PASSWORD";
+                        QUORUMBENCH_PASSWORD; or put a database's connection string into QUORUMBENCH_URL, and write `env`";
             return Err(source.error_of(key, at, Complaint::new(flaw).help(help)));
         }
     }

@@ -49,15 +49,20 @@ pub struct SystemFacts {
     pub connection_limit: Option<&'static str>,
     /// The key for the size of the clients' pool of connections to each member; `None` without a pool.
     pub connections_key: Option<&'static str>,
+    /// The key for the commands that may be open on one of those connections; `None` for one at a time.
+    pub pipeline_key: Option<&'static str>,
     /// Reads the keys that the variables of its own client stand for.
-    pub variables: Option<ReadVariables>,
+    pub variables: Option<fn() -> FoundKeys>,
+    /// Reads the keys that a connection string stands for.
+    pub connection_string: Option<fn(&str) -> FoundKeys>,
     /// The routing of its own client. A system with one has the keys `prefix` and `routing`.
     pub routing: Option<Routing>,
     /// `None` unless a file describes the system.
     pub described: Option<DescriptionFacts>,
 }
 
-type ReadVariables = fn() -> Result<Vec<(&'static str, String)>, String>;
+/// The names and values of keys.
+type FoundKeys = Result<Vec<(&'static str, String)>, String>;
 
 impl SystemFacts {
     /// The facts of a system without optional properties.
@@ -67,7 +72,9 @@ impl SystemFacts {
         has_watches: false,
         connection_limit: None,
         connections_key: None,
+        pipeline_key: None,
         variables: None,
+        connection_string: None,
         routing: None,
         described: None,
     };

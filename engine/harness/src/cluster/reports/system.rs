@@ -7,7 +7,7 @@ use std::time::{Duration, SystemTime};
 
 use hdrhistogram::Histogram;
 use quorumbench_machines::process::syncs::BlindSpot;
-use quorumbench_node::measure::{Window, histogram};
+use quorumbench_node::measure::{Wait, Window, histogram};
 use quorumbench_protocols::Nanos;
 use serde::{Deserialize, Serialize};
 
@@ -53,6 +53,8 @@ pub struct SystemReport {
     /// The command that removes the point's keys from a running cluster, if one is known.
     pub removal: Option<String>,
     pub by_member: MemberRecords,
+    /// The long waits for single shards, which the clients' own timers miss while other shards serve.
+    pub shard_waits: Vec<Wait>,
     pub trial: TrialFindings,
     /// The warm-up before the load; `None` for a user's cluster.
     pub warm_up: Option<WarmUp>,

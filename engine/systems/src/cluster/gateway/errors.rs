@@ -62,7 +62,7 @@ impl Gateway {
             sequence,
             elections,
             is_read: stream.is_read,
-            is_refused: matches!(reply, SystemReply::Refused(_) | SystemReply::LoginExpired),
+            is_refused: reply.is_refusal(),
             sent_at: request.sent_at,
             failed_at: self.clock.now(),
             error: reply.error().unwrap_or_default().into(),
@@ -75,7 +75,7 @@ impl Gateway {
         } else if !command.is_refused && !command.is_read && !self.service.control.stopped() {
             self.meter.record_unknown(sequence, request.sent_at);
         }
-        if self.service.point.is_attached() && !command.error.is_empty() && self.is_measured(command.sent_at) {
+        if self.service.is_attached && !command.error.is_empty() && self.is_measured(command.sent_at) {
             *self.service.last_error.lock() = Some(command.error.clone());
         }
         if matches!(reply, SystemReply::Retry(_) | SystemReply::LoginExpired) {
@@ -143,8 +143,13 @@ impl Gateway {
         let [newest, before] = self.retries.newest_write_at;
         self.retries.newest_write_at = [newest; 2];
         let (limit, until) = match limit {
+            // A database holds a write for as long as it waits for a lock or a replica, and a copy would only wait beside it. So
+            // a request is lost only if it was sent before the leader changed, or stopped responding.
+            Some(limit) if timeout.is_none() && self.service.is_attached && self.service.database().is_some() => {
+                (limit, now.min(self.service.board.lock().changed_at + limit.as_nanos() as u64))
+            }
             Some(limit) => (limit, now),
-            None if self.service.point.is_attached() => return Ok(()),
+            None if self.service.is_attached => return Ok(()),
             None => (MAX_RESPONSE_TIME, before),
         };
         for index in 0..self.links.len() {
@@ -177,7 +182,7 @@ impl Gateway {
         let board = service.board.lock();
         let is_member_down = self.balancer.is_none() && !board.members[command.link].status.serves;
         let calm_ns = MIN_CALM_NS + service.point.cluster.election_timeout.as_nanos() as u64;
-        service.point.is_attached()
+        service.is_attached
             || board.leader.is_none()
             || board.changed_at >= command.sent_at
             || is_member_down

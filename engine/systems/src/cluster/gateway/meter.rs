@@ -5,7 +5,7 @@
 //! A member causes no downtime if its clients turn to another one at once. A killed follower of etcd causes hardly any,
 //! because clients leave a closed connection at once.
 
-use std::collections::BTreeMap;
+use std::collections::VecDeque;
 use std::ops::Range;
 
 use quorumbench_harness::cluster::reports::system::{MemberRecords, MemberRequests, MemberWait};
@@ -16,8 +16,9 @@ use rustc_hash::FxHashSet;
 pub(super) struct MemberMeter {
     /// The timers of each endpoint's writes and reads. A member without a leader still serves stale reads.
     timers: Vec<[WaitTimer; 2]>,
-    /// The stream of each command that waits, by its sequence.
-    waiting: BTreeMap<u64, MemberStream>,
+    /// The stream of each command from the sequence `first` on; `None` for one that does not wait.
+    waiting: VecDeque<Option<MemberStream>>,
+    first: u64,
     records: MemberRecords,
     /// The sequences of the writes that are recorded as unknown.
     unknown: FxHashSet<u64>,
@@ -34,7 +35,8 @@ impl MemberMeter {
     pub(super) fn new(endpoints: usize) -> Self {
         Self {
             timers: vec![Default::default(); endpoints],
-            waiting: BTreeMap::new(),
+            waiting: VecDeque::new(),
+            first: 0,
             records: MemberRecords { requests: vec![MemberRequests::default(); endpoints], ..MemberRecords::default() },
             unknown: FxHashSet::default(),
         }
@@ -42,7 +44,11 @@ impl MemberMeter {
 
     /// Counts a command that is routed to a stream, for the first time or again.
     pub(super) fn route(&mut self, sequence: u64, stream: MemberStream, now: Nanos) {
-        match self.waiting.insert(sequence, stream) {
+        let Some(index) = sequence.checked_sub(self.first).map(|index| index as usize) else { return };
+        while index >= self.waiting.len() {
+            self.waiting.push_back(None);
+        }
+        match self.waiting[index].replace(stream) {
             Some(former) if former == stream => return,
             Some(former) => self.leave(former, now),
             None => {}
@@ -51,19 +57,22 @@ impl MemberMeter {
     }
 
     pub(super) fn succeed(&mut self, sequence: u64, now: Nanos) {
-        if let Some(stream) = self.waiting.remove(&sequence) {
+        if let Some(stream) = self.waiting.get_mut(sequence.wrapping_sub(self.first) as usize).and_then(Option::take) {
             self.leave(stream, now);
         }
     }
 
     /// Forgets the commands below a sequence, which the client no longer awaits.
     pub(super) fn give_up_below(&mut self, sequence: u64, now: Nanos) {
-        while let Some(oldest) = self.waiting.first_entry()
-            && *oldest.key() < sequence
+        while self.first < sequence
+            && let Some(oldest) = self.waiting.pop_front()
         {
-            let stream = oldest.remove();
-            self.timer(stream).gave_up(now);
+            self.first += 1;
+            if let Some(stream) = oldest {
+                self.timer(stream).gave_up(now);
+            }
         }
+        self.first = self.first.max(sequence);
     }
 
     pub(super) fn record_request(&mut self, endpoint: usize, latency_ns: u64, has_succeeded: bool) {

@@ -12,12 +12,14 @@ use quorumbench_protocols::{Frame, Head, NodeId, Payload, Slot};
 use super::super::service::Service;
 use super::{BALANCER, Gateway, OpenRequest, RequestPurpose};
 use crate::adapter::SystemReply;
+use crate::adapter::connection::MemberConnection;
 
 impl Gateway {
     pub(super) fn on_reply(&mut self, index: usize, id: u64, reply: SystemReply) -> io::Result<()> {
         let Some(request) = self.links[index].open.remove(&id) else { return Ok(()) };
         // Only an earlier copy of an insert can have created its key.
-        let (reply, version) = if reply == SystemReply::Exists { (SystemReply::Done, None) } else { reply.split() };
+        let (reply, version) =
+            if matches!(reply, SystemReply::Exists) { (SystemReply::Done, None) } else { reply.split() };
         let has_failed = reply.error().is_some() || matches!(reply, SystemReply::Failed(_));
         let elections = self.end_request(index, &request, !has_failed);
         match (request.purpose, &reply) {
@@ -27,7 +29,7 @@ impl Gateway {
                 self.answer(index, sequence, &reply, version);
                 self.on_success(&request, &reply);
                 // A follower may serve reads, and refuse writes.
-                if reply == SystemReply::Done || self.service.point.read_share() >= 1.0 {
+                if matches!(reply, SystemReply::Done) || self.service.point.read_share() >= 1.0 {
                     self.links[index].failing_since = None;
                 }
             }
@@ -36,11 +38,16 @@ impl Gateway {
             }
             _ => {}
         }
-        let Some(operation) = request.operation else { return Ok(()) };
-        let answered = RecordedOperation { answered_ns: Some(self.clock.now().0), version, ..operation };
+        if matches!(reply, SystemReply::Done | SystemReply::Unknown(_) | SystemReply::Retry(_)) {
+            self.note_effect(&request);
+        }
+        if matches!(reply, SystemReply::Done) && self.must_create(request.key) {
+            self.inserted.insert(request.key);
+        }
+        let Some(&operation) = request.operation.as_deref() else { return Ok(()) };
+        let answered = RecordedOperation { answered_ns: Some(self.now.0), version, ..operation };
         match reply {
             SystemReply::Done => {
-                self.inserted.extend(Some(operation.key).filter(|&key| self.must_create(key)));
                 self.record(answered);
                 self.witness_write(answered)?;
             }
@@ -57,7 +64,8 @@ impl Gateway {
     /// Accounts for a request whose connection is closed. The outcome of a write stays unknown.
     pub(super) fn abandon(&mut self, index: usize, request: &OpenRequest) {
         self.end_request(index, request, false);
-        if let Some(write) = request.operation.filter(|operation| operation.is_write) {
+        self.note_effect(request);
+        if let Some(&write) = request.operation.as_deref().filter(|operation| operation.is_write) {
             self.record(write);
         }
         // Behind a balancer the client has no timer, and retries as an application does after an error.
@@ -72,6 +80,18 @@ impl Gateway {
         }
     }
 
+    /// Takes back the requests of a link that wait for a connection. The client sends their commands again.
+    pub(super) fn withdraw(&mut self, index: usize) {
+        for id in self.links[index].connection.as_mut().map(MemberConnection::withdraw).unwrap_or_default() {
+            let Some(request) = self.links[index].open.remove(&id) else { continue };
+            self.service.guard.settle(request.bytes);
+            if let RequestPurpose::Batch(sequence, _) = request.purpose {
+                self.links[index].batches.remove(&sequence);
+                self.tell(Request::Busy { sequence }.head(self.sender(index)));
+            }
+        }
+    }
+
     /// Returns the sender of a link's frames to the client.
     pub(super) fn sender(&self, index: usize) -> NodeId {
         if self.balancer.is_some() { BALANCER } else { NodeId(self.links[index].member as u32) }
@@ -81,9 +101,11 @@ impl Gateway {
     fn end_request(&mut self, index: usize, request: &OpenRequest, has_succeeded: bool) -> Option<u64> {
         self.service.guard.settle(request.bytes);
         let RequestPurpose::Batch(sequence, _) = request.purpose else { return None };
-        let now = self.clock.now();
+        let now = self.now;
         if has_succeeded {
             self.meter.succeed(sequence, now);
+            // A write that waits for a read of its key has not succeeded yet.
+            self.shards.iter_mut().filter(|_| request.then.is_none()).for_each(|shards| shards.succeed(sequence, now));
         }
         if self.is_measured(request.sent_at) {
             self.meter.record_request(index, now.saturating_since(request.sent_at), has_succeeded);
@@ -103,14 +125,14 @@ impl Gateway {
     }
 
     fn on_success(&mut self, request: &OpenRequest, reply: &SystemReply) {
-        let now = self.clock.now();
+        let now = self.now;
         let is_read = matches!(reply, SystemReply::Value(_));
         let took_ns = now.saturating_since(request.sent_at);
         let quickest_ns = &mut self.quickest_ns[usize::from(is_read)];
         *quickest_ns = Some(quickest_ns.map_or(took_ns, |quickest_ns| quickest_ns.min(took_ns)));
         // Members may serve reads without a leader.
         if !is_read || self.quickest_ns[0].is_none() {
-            self.service.recovery.lock().note_success(request.sent_at, now);
+            self.succeeded = self.succeeded.max(Some(request.sent_at));
         }
         self.release_retries(is_read, request.sent_at);
         if let SystemReply::Value(Some(value)) = reply
@@ -119,10 +141,12 @@ impl Gateway {
         {
             self.counts.wrong_reads += u64::from(self.is_measured(request.sent_at));
         }
-        if *reply == SystemReply::Value(None) && request.key < self.preloaded_keys && self.is_measured(request.sent_at)
+        if matches!(reply, SystemReply::Value(None))
+            && request.key < self.preloaded_keys
+            && self.is_measured(request.sent_at)
         {
             // A stale read may reach a member that is still catching up.
-            let may_lag = request.operation.is_none() && self.service.may_have_fault();
+            let may_lag = request.is_stale && self.service.may_have_fault();
             self.counts.empty_reads += u64::from(!may_lag);
         }
     }
@@ -130,6 +154,10 @@ impl Gateway {
 
 /// Returns a reply as the result of a key-value machine. If the load compares versions, the system's stands for the value.
 fn result(service: &Service, reply: &SystemReply, version: Option<u64>) -> Payload {
+    const WRITTEN: &[u8] = &[Status::Found as u8, 0, 0, 0, 0];
+    if matches!(reply, SystemReply::Done) && !service.point.swaps() {
+        return Bytes::from_static(WRITTEN).into();
+    }
     // An empty value reads like none in a system whose keys are created first.
     let is_empty_value = service.info.needs_keys && service.point.load.payload == 0;
     let (status, value) = match reply {

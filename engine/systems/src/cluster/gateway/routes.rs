@@ -16,13 +16,15 @@ use quorumbench_transports::ConnectionChange;
 
 use super::meter::MemberStream;
 use super::{ABSENT_KEY, Access, BALANCER, Gateway, MemberLink, RequestPurpose, WaitingBatch};
+use crate::described::database::ReadPreference;
 
 impl Gateway {
     /// Handles a frame of the client for a member.
     pub(super) fn take(&mut self, member: usize, head: &Head, body: &Payload) -> io::Result<()> {
         if let Some(batch) = BatchHead::read(body) {
-            let now = self.clock.now();
+            let now = self.now;
             self.meter.give_up_below(settled(&batch), now);
+            self.shards.iter_mut().for_each(|shards| shards.give_up_below(settled(&batch), now));
             if let Some(times) = &mut self.first_sent {
                 times.entry(batch.sequence).or_insert(now);
                 while times.first_key_value().is_some_and(|(&first, _)| first < settled(&batch)) {
@@ -35,6 +37,10 @@ impl Gateway {
 
     /// Sends the batches that wait for a connection or for room, as far as they can leave now.
     pub(super) fn send_all_waiting(&mut self) -> io::Result<()> {
+        if self.balancer.is_none() && self.links.iter().all(|link| link.waiting.is_empty()) {
+            return Ok(());
+        }
+        self.look();
         self.send_queued()?;
         (0..self.links.len()).try_for_each(|index| self.send_waiting(index))
     }
@@ -52,7 +58,7 @@ impl Gateway {
             self.end_search(BALANCER, sequence);
             return Ok(());
         }
-        let now = self.clock.now();
+        let now = self.now;
         let endpoint = balancer.pick(sequence);
         self.meter.route(sequence, MemberStream { endpoint, is_read: read_mode(head).is_some() }, now);
         let queue = &mut balancer.queues[endpoint];
@@ -71,7 +77,7 @@ impl Gateway {
             let ready = (0..self.service.addresses.len()).filter_map(|endpoint| {
                 let balancer = self.balancer.as_mut()?;
                 let sequence = balancer.queues[endpoint].front()?.sequence;
-                let member = balancer.member_for(endpoint, self.clock.now())?;
+                let member = balancer.member_for(endpoint, self.now)?;
                 self.has_room(member).then_some((sequence, endpoint, member))
             });
             let (Some((sequence, endpoint, member)), Some(balancer)) = (ready.min(), &mut self.balancer) else {
@@ -85,10 +91,11 @@ impl Gateway {
 
     /// Handles a frame for the member that the client has chosen.
     fn take_at(&mut self, member: usize, head: &Head, body: &Payload) -> io::Result<()> {
-        let (entry, elections) = self.service.entry();
+        let (entry, elections) = self.entry;
+        let member = self.preferred_member(head, body, entry).unwrap_or(member);
         if !self.links[member].is_up {
             // The client learns of a connection that closes, and sends again. Of one that never opened it learns here.
-            if self.service.point.is_attached() && entry.is_some_and(|entry| self.links[entry].is_up) {
+            if self.service.is_attached && entry.is_some_and(|entry| self.links[entry].is_up) {
                 self.changes.push(ConnectionChange::new(NodeId(member as u32), false));
             }
             return Ok(());
@@ -109,6 +116,7 @@ impl Gateway {
         let (point, from, sequence) = (&self.service.point, NodeId(member as u32), batch.sequence);
         let mode = read_mode(head);
         let is_anywhere = match mode {
+            Some(_) if self.service.read_preference != ReadPreference::Primary => true,
             Some(_) => point.reads.followers || point.reads.mode.is_anywhere(point.cluster.protocol),
             None => batch.commands > 0 && entry.is_some() && point.cluster.entry == EntryName::Forward,
         };
@@ -129,13 +137,27 @@ impl Gateway {
             return Ok(());
         }
         let stream = MemberStream { endpoint: member, is_read: mode.is_some() };
-        self.meter.route(sequence, stream, self.clock.now());
+        self.meter.route(sequence, stream, self.now);
         self.send_batch(member, stream, head, body)
+    }
+
+    /// Returns the member that a read preference chooses for a read; `None` for any other frame, or if no such member serves.
+    fn preferred_member(&self, head: &Head, body: &Payload, leader: Option<usize>) -> Option<usize> {
+        let preference = self.service.read_preference;
+        if preference == ReadPreference::Primary || read_mode(head).is_none() {
+            return None;
+        }
+        let sequence = BatchHead::read(body)?.sequence;
+        let is_fit = |&member: &usize| {
+            self.links[member].is_up && (preference == ReadPreference::Nearest || Some(member) != leader)
+        };
+        let members: Vec<usize> = self.service.board.lock().serving().filter(is_fit).collect();
+        members.get((sequence as usize).checked_rem(members.len())?).copied()
     }
 
     /// Asks the members for their status more often, if a fault may be the reason why a batch still waits. A slow system has none.
     fn on_probe(&mut self, sequence: u64) {
-        let now = self.clock.now();
+        let now = self.now;
         if self.probed.0 != sequence {
             self.probed = (sequence, now);
         }
@@ -167,7 +189,8 @@ impl Gateway {
             return self.request(member, purpose, key, access);
         }
         self.request(member, purpose, key, Access::Get)?;
-        self.links[member].open.get_mut(&self.next_id).expect("it was just sent").then = Some((*head, body.clone()));
+        self.links[member].open.get_mut(&self.next_id).expect("it was just sent").then =
+            Some(Box::new((*head, body.clone())));
         Ok(())
     }
 
@@ -182,7 +205,7 @@ impl Gateway {
         } else {
             self.links[index].open.len() < max_open
         };
-        is_within && self.service.poll_queue_room()
+        is_within && self.service.poll_queue_room(self.now)
     }
 
     /// Sends the batches that wait for a link, as far as it has room.
@@ -203,8 +226,7 @@ impl Gateway {
     /// closed.
     fn end_search(&mut self, from: NodeId, sequence: u64) {
         let board = self.service.board.lock();
-        let is_awaited =
-            |link: &MemberLink| !self.service.point.is_attached() || board.members[link.member].status.serves;
+        let is_awaited = |link: &MemberLink| !self.service.is_attached || board.members[link.member].status.serves;
         if self.links.iter().any(|link| !link.is_up && is_awaited(link)) {
             return;
         }

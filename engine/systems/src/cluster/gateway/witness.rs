@@ -46,7 +46,7 @@ impl Gateway {
         let is_election = std::mem::replace(&mut witness.elections, elections) != elections;
         if std::mem::replace(&mut witness.fault_at, fault_at) != fault_at || is_election {
             witness.unread.extend(&witness.recent);
-            (witness.noticed_at, witness.awaits_write) = (self.clock.now(), true);
+            (witness.noticed_at, witness.awaits_write) = (self.now, true);
         }
         if !is_election {
             return Ok(());
@@ -84,7 +84,9 @@ impl Gateway {
         if let Some(witness) = self.witness.as_mut().filter(|witness| read.sent_at >= witness.noticed_at) {
             witness.unread.remove(&read.key);
         }
-        read.then.map_or(Ok(()), |(head, body)| self.take(index, &head, &body))
+        let Some(write) = read.then else { return Ok(()) };
+        self.look();
+        self.take(index, &write.0, &write.1)
     }
 
     fn read_unread(&mut self, member: usize) -> io::Result<()> {
@@ -94,6 +96,8 @@ impl Gateway {
 
     fn read_at(&mut self, member: usize, key: u64) -> io::Result<()> {
         let index = self.service.addresses.len() + member;
+        // The read must be recorded as later than the write that has caused it.
+        self.look();
         if self.links[index].is_up { self.request(index, RequestPurpose::Own, key, Access::Get) } else { Ok(()) }
     }
 }

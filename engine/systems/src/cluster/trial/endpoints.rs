@@ -23,6 +23,7 @@ impl Trial<'_> {
                 )
             })
         })?;
+        self.cluster.upkeep(self.goes_on).create_table()?;
         service.has_keys.store(true, Ordering::Relaxed);
         self.write_and_read(&key, &service.settings.absent_key)?;
         let deleted = self.ask(SystemRequest::Delete(&key))?.quote;

@@ -68,7 +68,8 @@ impl Trial<'_> {
     /// Leaves the leader one member short of a majority, with each of its followers in turn.
     fn is_replicated(&mut self) -> io::Result<bool> {
         let members = self.cluster.faults.len();
-        let running = majority(members) - 2;
+        // Each shard has its own replicas, so there the leader stays alone.
+        let running = if self.cluster.service.board.lock().is_routed { 0 } else { majority(members) - 2 };
         for turn in 0..if running == 0 { 1 } else { members - 1 } {
             // The last pause may have brought an election about.
             self.cluster.wait_until(&SystemCluster::serves, self.goes_on)?;

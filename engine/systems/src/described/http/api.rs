@@ -108,7 +108,7 @@ impl HttpApi {
         lines.join("\r\n") + "\r\n"
     }
 
-    pub(super) fn reply(&self, purpose: Purpose, response: &Response) -> SystemReply {
+    pub(super) fn reply(&self, purpose: Purpose, response: &Response, is_attached: bool) -> SystemReply {
         let Patterns { found, refused, error, .. } = &self.patterns;
         let is_read = matches!(purpose, Purpose::Get | Purpose::StaleGet | Purpose::Ping);
         let answered = || format!("it answered `{}` with {}", purpose.key(), response.quote());
@@ -120,6 +120,10 @@ impl HttpApi {
             300..400 | 429 => SystemReply::Refused(answered()),
             404 if is_read => SystemReply::Value(None),
             404 if purpose == Purpose::Delete => SystemReply::Done,
+            // The user of a running cluster may have the right to write, and none to ask for a role.
+            403 if purpose == Purpose::Status && is_attached => {
+                return SystemReply::Status(MemberStatus { serves: true, is_denied: true, ..MemberStatus::default() });
+            }
             401 | 403 => {
                 return SystemReply::Failed(format!("{}; check its credentials, such as {PASSWORD}", answered()));
             }
@@ -307,7 +311,7 @@ mod tests {
             (400, "not leader", "Refused"),
             (500, "", "Unknown"),
         ] {
-            let reply = format!("{:?}", api.reply(Purpose::Put, &response(code, body)));
+            let reply = format!("{:?}", api.reply(Purpose::Put, &response(code, body), false));
             assert!(reply.starts_with(expected), "{code} {body}: {reply}");
         }
     }
@@ -326,7 +330,11 @@ mod tests {
         ] {
             let api =
                 HttpApi { patterns: Patterns { found: pattern(found), ..Patterns::default() }, ..HttpApi::default() };
-            assert_eq!(api.reply(Purpose::Get, &response(code, body)), SystemReply::Value(expected.clone()), "{body}");
+            assert_eq!(
+                api.reply(Purpose::Get, &response(code, body), false),
+                SystemReply::Value(expected.clone()),
+                "{body}"
+            );
         }
     }
 
@@ -346,7 +354,7 @@ mod tests {
             (200, "none", (false, false, 7, 0)),
             (503, "1", (false, false, 7, 0)),
         ] {
-            let SystemReply::Status(status) = api.reply(Purpose::Status, &response(code, body)) else {
+            let SystemReply::Status(status) = api.reply(Purpose::Status, &response(code, body), false) else {
                 panic!("{body}")
             };
             assert_eq!((status.serves, status.leads, status.term, status.applied), expected, "{body}");

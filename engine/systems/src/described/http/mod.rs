@@ -86,7 +86,7 @@ impl SystemSession for HttpSession {
             buffers.retry_after = response.retry_after;
             match self.open.take() {
                 Some((id, purpose)) => {
-                    let reply = self.api.reply(purpose, &response);
+                    let reply = self.api.reply(purpose, &response, self.absent_key.is_some());
                     // A load balancer may give a new connection to a member that takes the request.
                     self.is_closing |= self.absent_key.is_some()
                         && purpose != Purpose::Ping
