@@ -194,7 +194,7 @@ class Operator:
         require(bool(line["faults"]), f"the drill saw no fault: {output}")
         fault = max(line["faults"], key=lambda fault: (fault["lost"], fault["gap_ns"]))
         window_at = datetime.fromisoformat(line["system"]["began_at"]).timestamp()
-        delay_s = window_at + fault["at_ns"] / 1e9 - acted_at
+        delay_s = min((window_at + each["at_ns"] / 1e9 - acted_at for each in line["faults"]), key=abs)
         wait_s, loss_s = fault["gap_ns"] / 1e9, fault["lost"] / line["offered_per_s"]
         print(
             f"{self.cluster.name}: began {delay_s:.2f} s after the action; waited {wait_s:.2f} s, own client {own_wait_s:.2f} s"

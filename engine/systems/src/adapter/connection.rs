@@ -91,6 +91,16 @@ impl MemberConnection {
         wait(&mut [self.interest()], self.time_to_turn(LOOK))
     }
 
+    /// Waits for the news of a pool, which its next turn handles. That saves the system call and the wake-up of [`wait`], but it
+    /// can only wait for whole milliseconds. Returns false if it has not waited, because the caller must.
+    pub(crate) fn wait_alone(&mut self, limit: Duration) -> io::Result<bool> {
+        let whole = Duration::from_millis(limit.as_millis() as u64);
+        match &mut self.0 {
+            Channel::Pool(pool) if !whole.is_zero() => pool.wait(whole).map(|()| true),
+            _ => Ok(false),
+        }
+    }
+
     /// Reads if it `is_readable`, lets the sessions work, and writes as much as the sockets take.
     pub(crate) fn turn(&mut self, is_readable: bool) -> io::Result<()> {
         match &mut self.0 {

@@ -162,21 +162,27 @@ impl Pool {
         self.waiting.drain(..).map(|(id, _)| id).collect()
     }
 
-    /// Handles the connections that have news if it `is_readable`, and sends the requests that can leave.
+    /// Waits until a connection has news, and no longer than `limit`, which must be whole milliseconds. The next turn handles them.
+    pub(super) fn wait(&mut self, limit: Duration) -> io::Result<()> {
+        let limit = Timespec::try_from(limit).map_err(io::Error::other)?;
+        match epoll::wait(&self.epoll, spare_capacity(&mut self.events), Some(&limit)) {
+            Ok(_) | Err(Errno::INTR) => Ok(()),
+            Err(error) => Err(error.into()),
+        }
+    }
+
+    /// Handles the connections that have news, after looking for them if it `is_readable`, and sends the requests that can leave.
     ///
     /// # Errors
     /// The member takes no connection any more, or breaks its protocol.
     pub(super) fn turn(&mut self, is_readable: bool) -> io::Result<()> {
         if is_readable {
-            self.events.clear();
-            match epoll::wait(&self.epoll, spare_capacity(&mut self.events), Some(&Timespec::default())) {
-                Ok(_) | Err(Errno::INTR) => {}
-                Err(error) => return Err(error.into()),
-            }
-            for event in 0..self.events.len() {
-                self.turn_slot(self.events[event].data.u64() as usize, true)?;
-            }
+            self.wait(Duration::ZERO)?;
         }
+        let turned =
+            (0..self.events.len()).try_for_each(|event| self.turn_slot(self.events[event].data.u64() as usize, true));
+        self.events.clear();
+        turned?;
         self.end_late_handshakes()?;
         while self.greeting.front().is_some_and(|(since, _)| since.elapsed() > MAX_GREETING_TIME) {
             // A load balancer may give a new connection to a member that responds.

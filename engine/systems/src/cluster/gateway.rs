@@ -44,6 +44,8 @@ pub(super) struct Gateway {
     entry: (Option<usize>, u64),
     /// The time at which the links are next looked after.
     tend_at: Nanos,
+    /// The time from which the next wait must be for all links.
+    watch_all_at: Nanos,
     /// The time at which the newest command that has succeeded in this turn was sent.
     succeeded: Option<Nanos>,
     /// A link to each member; then, if the run is checked and has faults, a second one to each for the witness reads.
@@ -75,6 +77,8 @@ pub(super) struct Gateway {
     inserted: FxHashSet<u64>,
     /// The number of changes of the leader when the waiting requests were last taken back.
     changes_seen: u64,
+    /// The numbers that the lowest keys have in a running cluster; `u32::MAX` for one that is not known yet. This spares a lock.
+    key_numbers: Vec<u32>,
     next_id: u64,
     /// Buffers for the path of a key, and for its value.
     path: String,
@@ -159,6 +163,7 @@ impl Gateway {
             now: Nanos::ZERO,
             entry: service.entry(),
             tend_at: Nanos::ZERO,
+            watch_all_at: Nanos::ZERO,
             succeeded: None,
             links: links.map(|member| MemberLink { member, ..MemberLink::default() }).collect(),
             balancer: Balancer::new(service.point.routing(), members, seed),
@@ -176,6 +181,7 @@ impl Gateway {
             value_bytes: service.point.payloads().smallest()..=service.point.payloads().largest(),
             inserted: FxHashSet::default(),
             changes_seen: 0,
+            key_numbers: Vec::new(),
             next_id: 0,
             path: String::new(),
             value: Vec::new(),
@@ -475,8 +481,17 @@ impl Gateway {
         let connections =
             self.links.iter().enumerate().filter_map(|(index, link)| Some((index, link.connection.as_ref()?)));
         let limit = connections.clone().fold(Duration::from_nanos(limit_ns), |limit, (_, it)| it.time_to_turn(limit));
-        let (mut indices, mut interests): (Vec<_>, Vec<_>) =
-            connections.map(|(index, connection)| (index, connection.interest())).unzip();
+        // The idle links are watched only now and then.
+        let mut busy = connections.filter(|&(index, _)| !self.links[index].is_up || !self.links[index].open.is_empty());
+        if let (Some((index, _)), None, true) = (busy.next(), busy.next(), self.now < self.watch_all_at)
+            && let Some(connection) = &mut self.links[index].connection
+            && connection.wait_alone(limit)?
+        {
+            return self.turn(index, false);
+        }
+        self.watch_all_at = self.now + TEND_PAUSE_NS;
+        let interest = |index: usize| Some((index, self.links[index].connection.as_ref()?.interest()));
+        let (mut indices, mut interests): (Vec<_>, Vec<_>) = (0..self.links.len()).filter_map(interest).unzip();
         wait(&mut interests, limit)?;
         let mut events = interests.iter().map(|interest| !interest.revents().is_empty());
         indices.retain(|_| events.next() == Some(true));

@@ -163,7 +163,8 @@ fn split_word(text: &[u8]) -> (&[u8], &[u8]) {
 }
 
 fn number(word: &[u8]) -> Option<u64> {
-    str::from_utf8(word).ok()?.parse().ok()
+    let append = |number: u64, digit: &u8| number.checked_mul(10)?.checked_add(char::from(*digit).to_digit(10)?.into());
+    word.iter().try_fold(0, append).filter(|_| !word.is_empty())
 }
 
 const NO_REPLY: &str = "a line that is not an id followed by ok, refused, unknown or failed";

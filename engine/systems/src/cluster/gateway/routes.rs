@@ -182,7 +182,7 @@ impl Gateway {
             (None, None) => return Err(io::Error::other("a system takes only commands with keys")),
         };
         let key = key.first_chunk().copied().map_or(0, u64::from_le_bytes);
-        let key = self.service.key_numbers.as_ref().map_or(key, |numbers| numbers.lock().number(key, !stream.is_read));
+        let key = self.number_of(key, !stream.is_read);
         let purpose = RequestPurpose::Batch(batch.sequence, stream);
         self.watch_for_failover()?;
         if stream.is_read || !self.is_unread(key) {
@@ -192,6 +192,20 @@ impl Gateway {
         self.links[member].open.get_mut(&self.next_id).expect("it was just sent").then =
             Some(Box::new((*head, body.clone())));
         Ok(())
+    }
+
+    /// Returns the number that a key of the load has in its name.
+    fn number_of(&mut self, key: u64, is_write: bool) -> u64 {
+        let Some(numbers) = &self.service.key_numbers else { return key };
+        if let Some(&number) = self.key_numbers.get(key as usize).filter(|&&number| number != u32::MAX) {
+            return number.into();
+        }
+        let number = numbers.lock().number(key, is_write);
+        if let (..MAX_CACHED_KEYS, Ok(number)) = (key, u32::try_from(number)) {
+            self.key_numbers.resize(self.key_numbers.len().max(key as usize + 1), u32::MAX);
+            self.key_numbers[key as usize] = number;
+        }
+        number
     }
 
     /// Returns whether the guard allows another request on a link.
@@ -248,6 +262,8 @@ impl MemberLink {
         }
     }
 }
+
+const MAX_CACHED_KEYS: u64 = 1 << 20;
 
 /// Returns the mode of a frame with a read; `None` for a write.
 fn read_mode(head: &Head) -> Option<ReadMode> {

@@ -67,7 +67,9 @@ impl Gateway {
             witness.recent.pop_front();
         }
         witness.recent.push_back(write.key);
-        let is_witnessed = witness.writes_left > 0;
+        // A database's follower may serve its own state to any read, which is why its clients ask only the primary.
+        let may_ask_others = self.service.database().is_none();
+        let is_witnessed = witness.writes_left > 0 && may_ask_others;
         witness.writes_left -= usize::from(is_witnessed);
         let member = write.member as usize;
         if witness.awaits_write && write.sent_ns < witness.noticed_at.0 {
