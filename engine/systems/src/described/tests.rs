@@ -29,7 +29,7 @@ fn each_mistake_is_named_with_its_line_and_a_remedy() {
         ("name = 'kv'\nuser = 'app'".into(), 2, "members that the run starts", "--set NAME.user="),
         ("name = 'kv'\nsetup = ['a']".into(), 1, "lacks `start`", "./server"),
         (with("join = ['a', '{endpoints}']"), 4, "cannot have the placeholder {endpoints}", "leave it out"),
-        (with("wire = 'RESP'"), 4, "`wire` must be", "needs a `driver`"),
+        (with("wire = 'CQL'"), 4, "`wire` must be", "needs a `driver`"),
         (with("join = ['a', '{peer_prot}']"), 4, "unknown placeholder {peer_prot}", "did you mean {peer_port}?"),
         (with("join = ['a', '{key}']"), 4, "cannot have the placeholder {key}", "leave it out"),
         (with("join = ['a', '{peer17}']"), 4, "unknown placeholder {peer17}", "{peer2} to {peer16}"),
