@@ -340,7 +340,7 @@ class ValkeyShards(RunningCluster):
         shared = f"bind {HOST}\nport 0\ntls-replication yes\ntls-cluster yes\ntls-ca-cert-file {self.ca}\n"
         shared += f"tls-cert-file {self.cert}\ntls-key-file {self.key}\nrequirepass operator\nmasterauth operator\n"
         shared += f"user app on >{PASSWORD} ~quorumbench-* +get +set +del +info +asking +cluster|nodes\n"
-        shared += 'save ""\nappendonly yes\nrepl-diskless-sync-delay 0\ncluster-enabled yes\n'
+        shared += 'save ""\nappendonly yes\nrepl-diskless-sync-delay 0\ncluster-enabled yes\ncluster-node-timeout 3000\n'
         for member, port in enumerate(self.ports):
             (self.folder / f"m{member}").mkdir()
             own = f"tls-port {port}\ncluster-port {ports[6 + member]}\ndir m{member}\n"
@@ -359,7 +359,7 @@ class ValkeyShards(RunningCluster):
         retry(lambda: all(server.info().get("master_link_status") == "up" for server in self.servers[3:]))
         retry(lambda: all(server.cluster("info")["cluster_state"] == "ok" for server in self.servers))
         cluster_class: Any = ValkeyCluster
-        self.client = cluster_class(HOST, self.ports[0], **access)
+        self.client = cluster_class(HOST, self.ports[1], **access)
 
     def manage(self, *words: str) -> None:
         tls = ["--tls", "--cacert", self.ca, "--cert", self.cert, "--key", self.key]
@@ -370,8 +370,8 @@ class ValkeyShards(RunningCluster):
         return self.ports[:1]
 
     def switch_over(self) -> None:
-        """Promotes a replica, and moves slots to it, so that commands meet MOVED and ASK."""
-        promoted = self.servers[3]
+        """Replaces and kills the run's only endpoint. Then moves slots, so that commands meet MOVED and ASK."""
+        promoted = next(server for server in self.servers[3:] if server.info()["master_port"] == self.ports[0])
         promoted.execute_command("CLUSTER FAILOVER")
         retry(lambda: promoted.role()[0] == "master")
         moves = [
@@ -383,7 +383,10 @@ class ValkeyShards(RunningCluster):
             "2000",
         ]
         time.sleep(2)
-        self.manage("reshard", f"{HOST}:{self.ports[3]}", *moves)
+        self.processes[0].kill()
+        self.servers.pop(0)
+        retry(lambda: "fail" in self.servers[0].execute_command("CLUSTER NODES")[f"{HOST}:{self.ports[0]}"]["flags"])
+        self.manage("reshard", f"{HOST}:{self.ports[1]}", *moves)
 
     def put(self, key: str) -> None:
         self.client.set(key, "")

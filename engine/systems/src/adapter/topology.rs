@@ -72,6 +72,11 @@ impl Directory {
         owners.into_values().filter(|node| !node.is_endpoint).map(|node| node.address.clone()).collect()
     }
 
+    /// Lists all nodes that are not among the endpoints.
+    pub(crate) fn further_nodes(&self) -> Vec<MemberAddress> {
+        self.routes().nodes.values().filter(|node| !node.is_endpoint).map(|node| node.address.clone()).collect()
+    }
+
     /// Takes the topology that an endpoint has told in some term. This may block, to resolve new names.
     ///
     /// A node that is an endpoint is dialled there, and not where it announces itself, so it may be behind a mapped port.

@@ -123,7 +123,9 @@ impl SystemCluster {
 
 /// Fails once no member has served for a long time. Reading back and cleaning up share that wait.
 fn check_serving(service: &Service, served_at: &mut Option<Instant>) -> io::Result<()> {
-    if service.board.lock().serving().next().is_some() {
+    let board = service.board.lock();
+    // A router needs no endpoint.
+    if board.is_routed || board.serving().next().is_some() {
         *served_at = None;
     }
     if served_at.get_or_insert_with(Instant::now).elapsed() > LEADERLESS_PATIENCE {

@@ -103,7 +103,9 @@ fn failure(service: &Service, address: &MemberAddress, error: Option<&io::Error>
     let tls = match has_tls(&service.point) {
         _ if service.point.settings.text("ca").is_err() => String::new(),
         false => format!(", and set `{table}.ca` if it has TLS"),
-        true => format!(", leave `{table}.ca` out if it has no TLS, and set `{table}.cert` if it requires one"),
+        true => format!(
+            ", leave `{table}.ca` out and ask for no TLS if it has none, and set `{table}.cert` if it requires one"
+        ),
     };
     io::Error::other(match error {
         None => format!("{name} is a learner, which takes no writes; add a voting member to `{table}.endpoints`"),

@@ -17,6 +17,7 @@ use super::{PAUSE, START_PATIENCE, SystemCluster, attach};
 use crate::adapter::address::MemberAddress;
 use crate::adapter::connection::MemberConnection;
 use crate::adapter::{MemberPorts, SystemReply, SystemRequest};
+use crate::described::database::Database;
 use crate::described::description::Description;
 
 impl SystemCluster {
@@ -233,6 +234,10 @@ impl SystemCluster {
             let service = self.service.clone();
             let start = || spawn_named(format!("status {member}"), move || service.poll(member));
             self.pollers.push(self.network.at(self.service.node_beside(member), start)??);
+        }
+        if self.members.is_none() && self.service.database() == Some(Database::Resp) {
+            let service = self.service.clone();
+            self.pollers.push(spawn_named("topology", move || service.poll_further_nodes())?);
         }
         Ok(())
     }

@@ -16,12 +16,13 @@ use quorumbench_transports::{Clock, ConnectionChange, ConnectionStats, Counters,
 use rustc_hash::{FxHashMap, FxHashSet};
 
 use super::service::{Service, is_disconnect};
+use crate::adapter::SystemRequest;
 use crate::adapter::connection::{MemberConnection, wait};
 use crate::adapter::values::{VERSION_BYTES, fill_with_letters};
-use crate::adapter::{SystemReply, SystemRequest};
 
 mod balancer;
 mod errors;
+mod links;
 mod meter;
 mod replies;
 mod routes;
@@ -312,61 +313,6 @@ impl Gateway {
         handled
     }
 
-    /// Replaces a connection in `lines` that its member has closed, as a pool does in HTTP. The client keeps its leader, and only
-    /// sends the open commands again. Returns false if the link is to count as down.
-    fn reconnect(&mut self, index: usize) -> bool {
-        let (link, now) = (&self.links[index], self.clock.now());
-        let has_worked = |connection: &MemberConnection| {
-            !connection.is_pool()
-                && (connection.received_bytes() > 0 || now.saturating_since(link.dialled_at) > DIAL_PAUSE_NS)
-        };
-        if !link.is_up || !self.service.point.has_own_wire() || !link.connection.as_ref().is_some_and(has_worked) {
-            return false;
-        }
-        self.dial(index, now);
-        if self.links[index].connection.is_none() {
-            return false;
-        }
-        let mut open: Vec<u64> = self.links[index].open.keys().copied().collect();
-        open.sort_unstable();
-        for id in open {
-            let handled = self.on_reply(index, id, SystemReply::Retry(String::new()));
-            self.stop_on_error(handled);
-        }
-        self.links[index].failing_since = None;
-        true
-    }
-
-    fn dial(&mut self, index: usize, now: Nanos) {
-        let link = &mut self.links[index];
-        let board = self.service.board.lock();
-        let is_wanted = board.is_routed || !board.members[link.member].is_passed_over();
-        drop(board);
-        link.connection = match () {
-            () if !is_wanted => None,
-            () if self.balancer.is_some() => self.service.connect_natively(link.member, self.client).ok(),
-            () if index == link.member => self.service.connect_client(link.member, self.client).ok(),
-            () => self.service.connect(link.member).ok(),
-        };
-        (link.dialled_at, link.used_at, link.failing_since, link.is_due) = (now, now, None, true);
-    }
-
-    /// Tells whoever chooses the members of a link that has opened or closed.
-    fn set_up(&mut self, index: usize, is_up: bool) {
-        if std::mem::replace(&mut self.links[index].is_up, is_up) == is_up || index >= self.service.addresses.len() {
-            return;
-        }
-        if is_up {
-            self.abandoned[index] = 0;
-        }
-        match &mut self.balancer {
-            Some(balancer) => balancer.on_connection(index, is_up, self.clock.now()),
-            None => self.changes.push(ConnectionChange::new(NodeId(index as u32), is_up)),
-        }
-        self.counters.lost_connections += u64::from(!is_up);
-        self.service.hurry();
-    }
-
     fn record(&mut self, operation: RecordedOperation) {
         if let Some(history) = &mut self.history {
             history.push(operation);
@@ -383,90 +329,6 @@ impl Gateway {
 
     fn tell(&mut self, head: Head) {
         self.frames.push(Frame { head, body: Payload::EMPTY });
-    }
-
-    /// Closes a link. The outcome of its open writes stays unknown.
-    fn hang_up(&mut self, index: usize) {
-        let fresh = MemberLink { member: self.links[index].member, used_at: self.clock.now(), ..MemberLink::default() };
-        for request in std::mem::replace(&mut self.links[index], fresh).open.into_values() {
-            self.abandon(index, &request);
-        }
-    }
-
-    /// Handles the timers: dials links that are closed or hang, keeps idle sessions alive, and retries commands.
-    fn tend(&mut self, now: Nanos) -> io::Result<()> {
-        self.watch_for_failover()?;
-        self.expire_requests(now)?;
-        self.tend_retries(now);
-        self.leave_former_leader();
-        for link in &mut self.links {
-            link.is_due |= link.connection.as_ref().is_some_and(|it| it.time_to_turn(Duration::MAX).is_zero());
-        }
-        if now >= self.tend_at {
-            self.tend_at = now + TEND_PAUSE_NS;
-            self.tend_links(now)?;
-        }
-        self.flush()
-    }
-
-    fn tend_links(&mut self, now: Nanos) -> io::Result<()> {
-        let has_sessions = !self.service.point.has_own_wire();
-        for index in 0..self.links.len() {
-            let is_silent = self.poll_silence(index, now);
-            if is_silent && !self.service.info.needs_keys {
-                self.abandoned[index] += self.links[index].open_writes();
-            }
-            if is_silent || self.is_useless(index) {
-                self.set_up(index, false);
-                self.hang_up(index);
-            }
-            // A load balancer may give a new connection to a member that takes the commands.
-            let is_failing = self.links[index].failing_since.is_some_and(|since| now > since + MAX_FAILING_NS);
-            if is_failing && self.service.is_attached && self.balancer.is_none() {
-                self.reconnect(index);
-            }
-            let link = &mut self.links[index];
-            let idle_ns = now.saturating_since(link.used_at);
-            if has_sessions && link.is_up && link.open.is_empty() && idle_ns > KEEP_ALIVE_NS {
-                self.request(index, RequestPurpose::Own, ABSENT_KEY, Access::StaleGet)?;
-            } else if !link.is_up && idle_ns > if link.connection.is_some() { DIAL_PATIENCE_NS } else { DIAL_PAUSE_NS }
-            {
-                self.dial(index, now);
-            }
-        }
-        Ok(())
-    }
-
-    /// After a change of the leader, takes back the requests that wait for a connection to another member. A frozen one would get
-    /// them long after the client has sent them elsewhere.
-    fn leave_former_leader(&mut self) {
-        let (Some(entry), changes) = self.entry else { return };
-        if std::mem::replace(&mut self.changes_seen, changes) != changes {
-            (0..self.service.addresses.len())
-                .filter(|&member| member != entry)
-                .for_each(|member| self.withdraw(member));
-        }
-    }
-
-    /// Returns whether a link's member was silent for longer than the system's own client waits. That client may first ping it.
-    fn poll_silence(&mut self, index: usize, now: Nanos) -> bool {
-        let link = &mut self.links[index];
-        let Some(connection) = &mut link.connection else { return false };
-        if self.balancer.is_none() || link.open.is_empty() {
-            return false;
-        }
-        let silence = Duration::from_nanos(now.saturating_since(link.silent_since));
-        link.is_due |= silence >= PING_TURN_AFTER;
-        connection.gives_up_after(silence)
-    }
-
-    /// Returns whether a link's member has moved to another address, or has turned out to be a learner.
-    fn is_useless(&self, index: usize) -> bool {
-        let link = &self.links[index];
-        let Some(connection) = &link.connection else { return false };
-        self.service.is_attached
-            && connection.peer().is_some_and(|peer| self.service.addresses[link.member].has_left(peer))
-            || link.open.is_empty() && self.service.board.lock().members[link.member].status.is_learner
     }
 
     /// Stops the load after an error. The client must not see it, or its measurements would be lost.
@@ -613,9 +475,4 @@ const ABSENT_KEY: u64 = u64::MAX;
 const BALANCER: NodeId = NodeId(0);
 const TEND_PAUSE_NS: u64 = 1_000_000;
 const DIAL_PAUSE_NS: u64 = 20_000_000;
-const MAX_FAILING_NS: u64 = 100_000_000;
-const DIAL_PATIENCE_NS: u64 = 5_000_000_000;
-const KEEP_ALIVE_NS: u64 = 1_000_000_000;
-/// The silence from which a link gets turns without any input, so that a ping can leave.
-const PING_TURN_AFTER: Duration = Duration::from_secs(1);
 const DRAIN_NS: u64 = 20_000_000_000;

@@ -38,6 +38,7 @@ mod board;
 mod faults;
 mod followers;
 mod formation;
+mod further_nodes;
 mod gateway;
 mod guard;
 pub(crate) mod logs;

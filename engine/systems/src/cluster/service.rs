@@ -185,29 +185,6 @@ impl Service {
             && (reads.followers || reads.mode == ReadsMode::Stale || self.read_preference != ReadPreference::Primary)
     }
 
-    /// Asks the primaries that are not among the endpoints for their limits, which also shows that they take the login.
-    pub(super) fn ask_further_owners(&self) -> io::Result<()> {
-        for (index, address) in (self.addresses.len()..).zip(self.directory.further_owners()) {
-            let session = self.info.adapter.status_session(&for_node(&self.settings, &address));
-            let began = Instant::now();
-            let ask =
-                |mut it: MemberConnection| it.ask(&[SystemRequest::Status], &mut || began.elapsed() > STATUS_PATIENCE);
-            match MemberConnection::open(&address, session)
-                .and_then(ask)
-                .and_then(|mut it| self.status_in(it.remove(0)))
-            {
-                Ok(status) => self.guard.note(index, &status, &MemberStatus::default(), 0),
-                Err(error) => {
-                    return Err(io::Error::other(format!(
-                        "the endpoints name the primary {}: {error}; if it is behind a mapped port, list all servers in `{}.endpoints`",
-                        address.name, self.point.cluster.protocol
-                    )));
-                }
-            }
-        }
-        Ok(())
-    }
-
     /// Returns the node from whose network a member is reached without an emulated link.
     pub(super) fn node_beside(&self, member: usize) -> NodeId {
         NodeId(if self.settings.drivers.is_empty() { member } else { self.point.replica_nodes() } as u32)
@@ -400,7 +377,7 @@ impl Service {
     }
 
     /// Waits for the time of the next question. Returns false if the service is closed.
-    fn pause(&self, member: usize) -> bool {
+    pub(super) fn pause(&self, member: usize) -> bool {
         // Each login costs a member a tenth of a second, and a refused one may lock the user out.
         let is_refused = self.is_attached && self.board.lock().members[member].is_passed_over();
         let until = Instant::now() + if is_refused { REFUSED_PAUSE } else { Duration::ZERO };
@@ -447,7 +424,7 @@ impl Service {
         self.status_in(reply)
     }
 
-    fn status_in(&self, reply: SystemReply) -> io::Result<MemberStatus> {
+    pub(super) fn status_in(&self, reply: SystemReply) -> io::Result<MemberStatus> {
         match reply {
             SystemReply::Status(status) => Ok(status),
             SystemReply::Refused(why) | SystemReply::Unknown(why) if self.point.has_driver() && self.is_attached => {
@@ -489,7 +466,7 @@ impl Service {
 
 /// Returns the settings of a session with a node that a member has named. It counts as an endpoint, so that the password reaches it in
 /// plain text only if that is allowed.
-fn for_node(settings: &SystemSettings, address: &MemberAddress) -> SystemSettings {
+pub(super) fn for_node(settings: &SystemSettings, address: &MemberAddress) -> SystemSettings {
     let mut settings = SystemSettings { origin: address.origin(), ..settings.clone() };
     if settings.is_attached() {
         settings.endpoints.extend(address.endpoint.clone());
@@ -518,6 +495,6 @@ pub(super) const MAX_RESPONSE_TIME: Duration = Duration::from_secs(10);
 const REFUSED_PAUSE: Duration = Duration::from_secs(5);
 const HURRY: Duration = Duration::from_millis(100);
 const HURRY_QUEUE_SHARE: f64 = 0.5;
-const STATUS_PATIENCE: Duration = Duration::from_secs(5);
+pub(super) const STATUS_PATIENCE: Duration = Duration::from_secs(5);
 const RESOLVE_PAUSE: Duration = Duration::from_millis(250);
 const MAX_RECORDED_BYTES: u64 = 512 << 20;

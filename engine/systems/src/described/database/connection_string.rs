@@ -23,6 +23,8 @@ pub(crate) struct ConnectionString {
     /// The keys besides `endpoints`. A later one replaces an earlier one.
     keys: Vec<(&'static str, String)>,
     password: Option<String>,
+    /// The number of options so far, by which an error names one.
+    options: usize,
 }
 
 impl ConnectionString {
@@ -68,7 +70,15 @@ impl ConnectionString {
     }
 
     fn new(database: Database) -> Self {
-        Self { database, hosts: Vec::new(), ports: Vec::new(), has_tls: false, keys: Vec::new(), password: None }
+        Self {
+            database,
+            hosts: Vec::new(),
+            ports: Vec::new(),
+            has_tls: false,
+            keys: Vec::new(),
+            password: None,
+            options: 0,
+        }
     }
 
     fn of_url(scheme: &str, rest: &str) -> Result<Self, String> {
@@ -135,6 +145,7 @@ impl ConnectionString {
     }
 
     fn set_option(&mut self, name: &str, value: &str) -> Result<(), String> {
+        self.options += 1;
         let list = || value.split(',').map(str::to_owned).collect();
         match (self.database, &*name.to_ascii_lowercase(), value) {
             (_, "password", _) => self.password = Some(value.into()),
@@ -160,13 +171,14 @@ impl ConnectionString {
             (Database::MongoDb, "w", _) => self.set("w", value),
             (Database::MongoDb, "journal", _) => self.set("journal", value),
             (Database::MongoDb, "readconcernlevel", _) => self.set("read_concern", value),
-            (Database::MongoDb, "readpreference", "primary" | "secondary" | "nearest") => {
-                self.set("read_preference", value);
+            (Database::MongoDb, "readpreference", _) => {
+                self.set("read_preference", value.trim_end_matches("Preferred"));
             }
             (_, name, _) if OF_LIBRARIES.contains(&name) => {}
             _ => {
                 return Err(format!(
-                    "the connection string has an option or a value that the run does not support; leave out all but those of {}",
+                    "option number {} of the connection string is unknown, or has a value that the run does not support; it knows {}",
+                    self.options,
                     match self.database {
                         Database::Postgres =>
                             "host, port, user, password, dbname, sslmode, sslrootcert, sslcert and sslkey",

@@ -247,6 +247,11 @@ impl Session {
         }
         Ok(Some(match (query, error.to_reply()) {
             (Query::Get, _) if error.is_of_missing_table() => SystemReply::Value(None),
+            // A standby misses the table before it refuses the write.
+            (Query::Put | Query::Remove, _) if error.is_of_missing_table() && self.is_at_standby => {
+                self.stage = Stage::Closing;
+                SystemReply::Refused("it is a standby".into())
+            }
             (Query::Remove, _) if error.is_of_missing_table() => SystemReply::Done,
             (Query::Put, reply) if error.is_of_missing_table() => {
                 self.ask(0, Query::Recreate, output)?;

@@ -360,7 +360,7 @@ fn code_of(error: &[u8]) -> &[u8] {
 pub(super) const SETTINGS: [OwnSetting; 4] = [
     PIPELINE,
     OwnSetting::new(WAIT, SettingForm::Axis, "0", "the replicas that must have a write, by the command WAIT"),
-    OwnSetting::new(DATABASE, SettingForm::Single, "0", "the number of the database"),
+    OwnSetting::new(DATABASE, SettingForm::Axis, "0", "the number of the database"),
     OwnSetting::new(
         MASTER_NAME,
         SettingForm::Single,
