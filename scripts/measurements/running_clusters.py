@@ -340,7 +340,9 @@ class ValkeyShards(RunningCluster):
         shared = f"bind {HOST}\nport 0\ntls-replication yes\ntls-cluster yes\ntls-ca-cert-file {self.ca}\n"
         shared += f"tls-cert-file {self.cert}\ntls-key-file {self.key}\nrequirepass operator\nmasterauth operator\n"
         shared += f"user app on >{PASSWORD} ~quorumbench-* +get +set +del +info +asking +cluster|nodes\n"
-        shared += 'save ""\nappendonly yes\nrepl-diskless-sync-delay 0\ncluster-enabled yes\ncluster-node-timeout 3000\n'
+        shared += (
+            'save ""\nappendonly yes\nrepl-diskless-sync-delay 0\ncluster-enabled yes\ncluster-node-timeout 3000\n'
+        )
         for member, port in enumerate(self.ports):
             (self.folder / f"m{member}").mkdir()
             own = f"tls-port {port}\ncluster-port {ports[6 + member]}\ndir m{member}\n"
