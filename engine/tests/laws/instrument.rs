@@ -114,8 +114,9 @@ fn draw(seed: u64) -> (String, &'static [&'static str]) {
             (format!("load.rate = {rate}\nquestion.slo = 'p99<{limit}'"), &["/response_ns/p50", "/response_ns/p99"])
         }
     };
+    // With half of each, p50 would lie in the gap between reads and writes, where no window can settle it.
     let reads =
-        pick(prng, &["", "load.reads = 0.5\nreads.mode = 'stale'\n", "load.reads = 0.5\nreads.mode = 'index'\n"]);
+        pick(prng, &["", "load.reads = 0.3\nreads.mode = 'stale'\n", "load.reads = 0.3\nreads.mode = 'index'\n"]);
     let _ = writeln!(config, "{reads}{question}");
     (config, places)
 }
