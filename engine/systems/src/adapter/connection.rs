@@ -181,6 +181,15 @@ impl MemberConnection {
         self.stream().map_or(0, Stream::received_bytes)
     }
 
+    /// Returns the connections of a pool that their members have accepted so far.
+    pub(crate) fn accepted(&self) -> usize {
+        match &self.0 {
+            Channel::Stream(_) => 0,
+            Channel::Pool(pool) => pool.accepted(),
+            Channel::Router(router) => router.accepted(),
+        }
+    }
+
     /// Returns whether the connection takes requests.
     pub(crate) fn is_ready(&self) -> bool {
         match &self.0 {

@@ -222,6 +222,11 @@ impl Pool {
         self.accepted > 0 && !self.is_filling
     }
 
+    /// Returns the number of connections that the member has accepted so far.
+    pub(super) fn accepted(&self) -> usize {
+        self.accepted
+    }
+
     pub(super) fn is_filling(&self) -> bool {
         self.is_filling
     }

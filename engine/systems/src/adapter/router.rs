@@ -161,6 +161,10 @@ impl Router {
         self.targets.iter().flat_map(|target| &target.pool).all(|pool| !pool.is_filling())
     }
 
+    pub(super) fn accepted(&self) -> usize {
+        self.targets.iter().flat_map(|target| &target.pool).map(Pool::accepted).sum()
+    }
+
     pub(super) fn max_open(&self) -> usize {
         self.targets.iter().flat_map(|target| &target.pool).map(Pool::max_open).sum::<usize>().max(1)
     }

@@ -99,7 +99,7 @@ struct MemberLink {
     /// True if the connection has requests that need a turn.
     is_due: bool,
     dialled_at: Nanos,
-    /// The last time of a dial, a failure or a request.
+    /// The last time of a dial, a failure, a request, or progress in opening a pool.
     used_at: Nanos,
     /// The time since which the member has sent nothing, although requests are open.
     silent_since: Nanos,
@@ -285,10 +285,15 @@ impl Gateway {
         link.is_due = false;
         let Some(connection) = &mut link.connection else { return Ok(()) };
         let received_bytes = connection.received_bytes();
+        let accepted = (!link.is_up).then(|| connection.accepted());
         let turned = connection.turn(is_readable);
         self.now = self.clock.now();
         if connection.received_bytes() > received_bytes {
             link.silent_since = self.now;
+        }
+        // A large pool may take longer to open than a dial may, and must not be begun anew.
+        if accepted.is_some_and(|before| connection.accepted() > before) {
+            link.used_at = self.now;
         }
         let is_up = turned.is_ok() && (link.is_up || connection.is_ready());
         let mut replies = std::mem::take(connection.replies());
