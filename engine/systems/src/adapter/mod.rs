@@ -186,7 +186,7 @@ pub enum SystemReply {
     Changed(String, u64),
     /// Like `Refused`, because another node of a sharded cluster has the key.
     Redirected {
-        /// That node, as `HOST:PORT`.
+        /// The address of the key's node, as `HOST:PORT`.
         node: String,
         /// False if only this request is to go there, while the key's slot is being moved.
         is_for_good: bool,

@@ -9,7 +9,7 @@ use quorumbench_config::sorting::SharedSort as _;
 
 use super::address::MemberAddress;
 
-/// One member's view of its cluster.
+/// The nodes and slots of a cluster, as one member sees them.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Topology {
     pub(crate) nodes: Vec<NodeName>,

@@ -372,7 +372,7 @@ impl SystemCluster {
                 .filter(|it| it.cause == SILENT)
                 .for_each(|it| it.cause = "the driver is silent or overloaded".into());
         }
-        // Neither tells which member has got a command.
+        // Drivers and routers do not tell which member has got a command.
         if self.drivers.is_some() || board.is_routed {
             by_member = MemberRecords { unknown: by_member.unknown, ..MemberRecords::default() };
         }

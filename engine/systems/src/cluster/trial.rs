@@ -306,7 +306,7 @@ impl<'a> Trial<'a> {
 
     fn connect(&self, member: usize, transcript: &Rc<RefCell<Transcript>>) -> io::Result<MemberConnection> {
         let service = &self.cluster.service;
-        // Its messages are binary, or have a login.
+        // A database's messages get no transcript, since they are binary or have a login.
         if service.database().is_some() {
             return self.cluster.network.at(service.node_beside(member), || service.connect(member))?;
         }

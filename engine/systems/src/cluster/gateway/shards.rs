@@ -1,4 +1,4 @@
-//! One client's waits for each shard of a sharded cluster. While the other shards serve, the client itself sees no downtime.
+//! Times a client's waits for each shard of a sharded cluster. While the other shards serve, the client itself sees no downtime.
 
 use bytes::BytesMut;
 use quorumbench_node::measure::{Stream, Wait};

@@ -96,7 +96,7 @@ impl ConnectionString {
         let (rest, query) = rest.split_once('?').unwrap_or((rest, ""));
         let (hosts, path) = rest.split_once('/').unwrap_or((rest, ""));
         let (user, password) = match login.split_once(':') {
-            // That is how `redis-cli` reads it.
+            // `redis-cli` takes a single word before the host for the password.
             None if url.database == Database::Resp => ("", login),
             parts => parts.unwrap_or((login, "")),
         };

@@ -18,7 +18,7 @@ pub(super) enum Mechanism {
     Sha256,
 }
 
-/// One login: send [`first_message`](Self::first_message), [`respond`](Self::respond) to the challenge, and
+/// The state of a login: send [`first_message`](Self::first_message), [`respond`](Self::respond) to the challenge, and
 /// [`verify`](Self::verify) the server's last message.
 pub(super) struct Scram {
     mechanism: Mechanism,

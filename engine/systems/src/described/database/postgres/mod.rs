@@ -1,6 +1,6 @@
 //! A connection in version 3 of the protocol of `PostgreSQL`. Each command is a transaction of its own, and replies come in order.
 //!
-//! It never cancels a query, since a commit that waits for a standby would then succeed without it.
+//! The session never cancels a query, since a commit that waits for a standby would then succeed without it.
 
 use std::collections::VecDeque;
 use std::io::{self, ErrorKind};

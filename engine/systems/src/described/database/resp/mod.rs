@@ -371,7 +371,7 @@ pub(super) const SETTINGS: [OwnSetting; 4] = [
 const WAIT: &str = "wait";
 const DATABASE: &str = "database";
 const MASTER_NAME: &str = "master_name";
-/// It is shorter than the wait of a trial, so that the trial can tell how many replicas have answered.
+/// The timeout of `WAIT` is shorter than that of a trial, so that the trial can tell how many replicas have answered.
 const WAIT_TIMEOUT_MS: &str = "4000";
 const UNKNOWN_COMMAND: &[u8] = b"ERR unknown command";
 
