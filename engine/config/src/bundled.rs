@@ -2,7 +2,7 @@
 
 use std::borrow::Cow;
 use std::fmt::Write as _;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::LazyLock;
 
 use crate::installed::Installed;
@@ -50,8 +50,15 @@ pub fn read(path: &Path) -> Result<Cow<'static, str>, SpecError> {
     if let Some(config) = substitute(path) {
         return Ok(config.text.into());
     }
-    read_text(path).map(Cow::Owned).map_err(|mut error| {
-        if is_absent(path) {
+    // The error would begin with the path, and a connection string has a password.
+    let url = path.to_str().and_then(|text| text.split_once("://")).filter(|_| is_absent(path));
+    let shown = url.map(|(scheme, _)| PathBuf::from(format!("{scheme}://...")));
+    read_text(shown.as_deref().unwrap_or(path)).map(Cow::Owned).map_err(|mut error| {
+        if shown.is_some() {
+            error.message = "a URL is no config".into();
+            error.help =
+                Some("a drill takes a connection string from QUORUMBENCH_URL, with --set NAME.endpoints=env".into());
+        } else if is_absent(path) {
             error.message = "there is no such file, and no bundled config of this name".into();
             error.help = Some(suggestion(path));
         }

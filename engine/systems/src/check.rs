@@ -5,7 +5,7 @@
 #![expect(clippy::disallowed_methods, reason = "the check sorts all operations of a run")]
 
 use bytes::Bytes;
-use quorumbench_harness::check::linearizability::{self, Verdict};
+use quorumbench_harness::check::linearizability::{self, Access, Verdict, have_order};
 use quorumbench_harness::check::{History, Op, Operation, OperationOutcome};
 use quorumbench_harness::cluster::RecordedOperation;
 
@@ -20,21 +20,31 @@ pub(crate) struct HistoryFindings {
     pub(crate) stale_reads: Vec<RecordedOperation>,
     /// Reads, the last ones included, that found a value.
     pub(crate) reads_of_writes: u64,
-    /// The verdict on the first key that is not linearizable even without its stale reads, or whose search gave up.
+    /// The verdict on the first key that is not linearizable even without its stale reads, or else on one whose search gave up.
     pub(crate) verdict: Option<Verdict>,
 }
 
 /// Examines the operations of all clients, and the reads after them.
-pub(crate) fn examine(history: &[RecordedOperation], last_reads: &[RecordedOperation]) -> HistoryFindings {
-    let marked = |is_last| move |operation| (operation, is_last);
-    let mut all: Vec<_> = history.iter().map(marked(false)).chain(last_reads.iter().map(marked(true))).collect();
-    all.sort_unstable_by_key(|(operation, _)| (operation.key, operation.sent_ns));
+pub(crate) fn examine<'a>(
+    history: impl IntoIterator<Item = &'a RecordedOperation>,
+    last_reads: &'a [RecordedOperation],
+) -> HistoryFindings {
     let mut findings = HistoryFindings::default();
-    for of_key in all.chunk_by(|a, b| a.0.key == b.0.key) {
-        let writes = KeyWrites::of(of_key.iter().map(|&(operation, _)| operation));
+    let marked = |is_last| move |operation: &'a RecordedOperation| (operation.key, operation, is_last);
+    let mut all: Vec<_> = history.into_iter().map(marked(false)).chain(last_reads.iter().map(marked(true))).collect();
+    all.sort_unstable_by_key(|&(key, ..)| key);
+    let mut accesses = Vec::new();
+    for of_key in all.chunk_by_mut(|a, b| a.0 == b.0) {
+        accesses.clear();
+        accesses.extend(of_key.iter().map(|(_, operation, _)| access_of(operation)));
+        findings.reads_of_writes += accesses.iter().filter(|it| it.is_read && it.value.is_some()).count() as u64;
+        if of_key.iter().all(|(_, operation, _)| operation.expected.is_none()) && have_order(&mut accesses) {
+            continue;
+        }
+        of_key.sort_unstable_by_key(|(_, operation, _)| operation.sent_ns);
+        let writes = KeyWrites::of(of_key.iter().map(|&(_, operation, _)| operation));
         let mut rest = History::new();
-        for &(operation, is_last) in of_key {
-            findings.reads_of_writes += u64::from(!operation.is_write && operation.value.is_some());
+        for &(_, operation, is_last) in &*of_key {
             findings.wrong_swaps.extend(writes.refutes(operation).then_some(operation));
             match writes.missed_by(operation) {
                 None => rest.push(operation_of(operation)),
@@ -42,8 +52,9 @@ pub(crate) fn examine(history: &[RecordedOperation], last_reads: &[RecordedOpera
                 Some(_) => findings.stale_reads.push(*operation),
             }
         }
-        if findings.verdict.is_none() {
-            findings.verdict = Some(linearizability::check(&rest)).filter(|verdict| !verdict.is_linearizable());
+        if !matches!(findings.verdict, Some(Verdict::Violation { .. })) {
+            let verdict = Some(linearizability::check(&rest)).filter(|verdict| !verdict.is_linearizable());
+            findings.verdict = verdict.or(findings.verdict);
         }
     }
     findings.lost_writes.sort_unstable_by_key(|write| write.answered_ns);
@@ -104,7 +115,12 @@ impl<'a> KeyWrites<'a> {
     }
 }
 
-fn operation_of(recorded: &RecordedOperation) -> Operation {
+fn access_of(recorded: &RecordedOperation) -> Access {
+    let RecordedOperation { value, is_write, sent_ns, answered_ns, .. } = *recorded;
+    Access { value, is_read: !is_write, invoke_ns: sent_ns, return_ns: answered_ns.unwrap_or(u64::MAX) }
+}
+
+pub(crate) fn operation_of(recorded: &RecordedOperation) -> Operation {
     Operation {
         client: recorded.client,
         op: if recorded.is_write { Op::Put } else { Op::Get },

@@ -22,6 +22,11 @@ pub struct SystemInfo {
     pub(crate) max_value_bytes: usize,
     /// True if a key must be created before it is written.
     pub(crate) needs_keys: bool,
+    /// True for a database. Its followers forward nothing and serve their own state to any read, and each connection is a thread or a
+    /// process there.
+    pub(crate) needs_leader: bool,
+    /// True if a stale read is known to show the state of the member that gets it.
+    pub(crate) has_own_state_reads: bool,
     /// The document that lets a deposed leader answer reads with old values.
     pub(crate) stale_reads: Option<&'static str>,
     /// True if removing a key may not free the room of its writes. Limits then count its database, and otherwise its memory.
@@ -53,6 +58,8 @@ impl SystemInfo {
             usual_quota: None,
             max_value_bytes: usize::MAX,
             needs_keys: false,
+            needs_leader: false,
+            has_own_state_reads: true,
             stale_reads: None,
             keeps_versions: true,
             memory: &MemoryModel::GUESS,

@@ -21,6 +21,7 @@ mod conflicts;
 pub mod described;
 mod drill;
 mod etcd;
+mod evidence;
 #[cfg(feature = "fuzzing")]
 pub mod fuzzing;
 pub(crate) mod info;

@@ -3,22 +3,24 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use quorumbench_config::spec::Point;
-use quorumbench_config::spec::keys::TRANSPORT;
+use quorumbench_config::spec::keys::{INSERTS, TRANSPORT};
 use quorumbench_config::spec::settings::routing::Routing;
 use quorumbench_harness::check::linearizability::Verdict;
 use quorumbench_harness::check::witness::WitnessViolation;
-use quorumbench_harness::cluster::{EventKind, Measured, SystemReport};
+use quorumbench_harness::cluster::reports::system::RecoveryStep;
+use quorumbench_harness::cluster::{EventKind, Measured, RecordedOperation, SystemReport};
 use quorumbench_harness::diagnosis::rules::check::{NOT_LINEARIZABLE, UNCHECKED};
 use quorumbench_harness::family::{Checked, Findings, LinePart};
 use quorumbench_harness::results::{Percentiles, PointRecord, PointWarning};
 use quorumbench_protocols::Nanos;
 use schemars::{JsonSchema, SchemaGenerator};
-use serde::Serialize;
-use serde_json::json;
+use serde::{Deserialize, Serialize};
+use serde_json::{Value as Json, json};
 
 use super::check::{self, HistoryFindings};
 use super::cluster::logs;
 use super::drill::{self, ElectionLine, LostWrite, MemberLine};
+use super::evidence;
 use super::warnings::events_missing;
 use super::watches::{self, WatchFindings};
 use crate::info::SystemInfo;
@@ -59,6 +61,9 @@ struct SystemLine<'a> {
     /// The folder with the members' logs, from that of the run; absent without `--keep-logs`.
     #[serde(skip_serializing_if = "Option::is_none")]
     logs: Option<String>,
+    /// The reason why the fault `slow-disk` may not have reached the log; absent if it has, and without that fault.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    missed_log: Option<String>,
     /// Absent without watchers.
     #[serde(skip_serializing_if = "Option::is_none")]
     watch: Option<WatchLine>,
@@ -101,6 +106,27 @@ struct SystemCheckLine {
     /// The first 10,000 of those writes.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     lost: Vec<LostWrite>,
+    /// The steps after the measured part at which all keys were read again. Only a point's first repetition has them.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    recovery: Vec<RecoveryLine>,
+}
+
+#[derive(PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+enum RecoveryLine {
+    /// A member that had been restarted served the reads.
+    RestartedMember,
+    /// All members were killed at once, and restarted.
+    AllRestarted,
+}
+
+impl From<RecoveryStep> for RecoveryLine {
+    fn from(step: RecoveryStep) -> Self {
+        match step {
+            RecoveryStep::RestartedMember(_) => Self::RestartedMember,
+            RecoveryStep::AllRestarted => Self::AllRestarted,
+        }
+    }
 }
 
 #[expect(clippy::unnecessary_wraps, reason = "a violation is stored with its point, whose failover was still measured")]
@@ -108,8 +134,8 @@ fn findings(point: &Point, measured: &Measured, check: bool) -> Result<Option<Fi
     let Some(report) = &measured.system else { return Ok(None) };
     let (watch, watch_violation) = (point.watchers() > 0).then(|| watch_line(point, report)).unzip();
     let mut warnings = Vec::from_iter(watch.as_ref().and_then(|watch| events_missing(watch.missing, report)));
-    let found =
-        check.then(|| check::examine(&[&report.first_writes[..], &report.history].concat(), &report.last_reads));
+    let read_back = &report.read_back;
+    let found = check.then(|| check::examine(report.first_writes.iter().chain(&report.history), read_back.reads()));
     let mut violation = None;
     let mut lost_writes = Vec::new();
     let mut lost = Vec::new();
@@ -117,13 +143,12 @@ fn findings(point: &Point, measured: &Measured, check: bool) -> Result<Option<Fi
         lost_writes = drill::lost_writes(report, &found.lost_writes);
         lost = drill::lost_by_fault(report, &lost_writes, &measured.faults);
         if found.verdict == Some(Verdict::Unknown) {
-            warnings.push(
-                UNCHECKED
-                    .warn("linearizability is undecided, because too many commands overlap on one key; use more keys"),
-            );
+            warnings.push(UNCHECKED.warn(
+                "linearizability is undecided, because too many resent writes overlap on one key; use more keys",
+            ));
         }
         violation = watch_violation.flatten();
-        match judge(point, measured, found, &lost_writes) {
+        match judge(point, measured, report, found, &lost_writes) {
             Ok(warning) => warnings.extend(warning),
             Err(graver) => violation = Some(graver),
         }
@@ -137,17 +162,23 @@ fn findings(point: &Point, measured: &Measured, check: bool) -> Result<Option<Fi
         let folder = report.logs_folder.clone().or_else(|| logs::save(&report.logs));
         detail.push_str(&logs::hint(folder.as_deref()));
     }
-    if report.lacks_last_reads {
+    let gap = read_back.gap.as_ref().map(|why| format!(": {why}"));
+    if check && read_back.reads.is_none() {
         lost.fill(None);
-        warnings.push(UNCHECKED.warn("the keys could not be read back, so writes may have been lost unseen"));
+        let why = gap.unwrap_or_default();
+        warnings
+            .push(UNCHECKED.warn(format!("the keys could not be read back, so writes may have been lost unseen{why}")));
+    } else {
+        warnings.extend(gap.map(|why| UNCHECKED.warn(format!("the check of the recovery did not end{why}"))));
     }
     lost_writes.truncate(MAX_LISTED_LOST_WRITES);
     let check = found.map(|found| SystemCheckLine {
-        operations: (report.history.len() + report.last_reads.len()) as u64,
+        operations: (report.history.len() + read_back.reads().len()) as u64,
         unknown_writes: report.history.iter().filter(|each| each.answered_ns.is_none()).count() as u64,
         reads_of_writes: found.reads_of_writes,
         stale_reads: found.stale_reads.len() as u64,
-        lost_writes: (!report.lacks_last_reads).then_some(found.lost_writes.len() as u64),
+        lost_writes: read_back.reads.as_ref().map(|_| found.lost_writes.len() as u64),
+        recovery: read_back.steps.iter().map(|&step| step.into()).collect(),
         lost: lost_writes,
     });
     let checked_commands = check.as_ref().map(|check| check.operations);
@@ -163,6 +194,7 @@ fn findings(point: &Point, measured: &Measured, check: bool) -> Result<Option<Fi
         allowance: report.allowance.as_ref(),
         warm_up: report.warm_up.map(|it| WarmUpLine { requests: it.requests, length_ns: it.took.as_nanos() as u64 }),
         logs: report.logs_folder.as_ref().map(|folder| folder.display().to_string()),
+        missed_log: report.trial.missed_log.filter(|_| point.has_slow_disk()).map(|why| why.to_string()),
         watch,
         check,
     };
@@ -177,16 +209,36 @@ fn findings(point: &Point, measured: &Measured, check: bool) -> Result<Option<Fi
     }))
 }
 
-/// Says what the check has shown of systems whose load had no reads. It has then read only what it chose itself.
+/// Says what the check has shown of systems that had faults, or whose load had no reads. It has then read only what it chose itself.
 pub(crate) fn checked(runs: &[&PointRecord]) -> Option<Checked> {
-    let has_only_writes = |run: &&PointRecord| {
-        let is_system = !run.axes.contains_key(TRANSPORT.coordinate);
-        is_system && run.operations.as_ref().is_some_and(|operations| !operations.has_reads())
+    let of_systems = || runs.iter().filter(|run| !run.axes.contains_key(TRANSPORT.coordinate));
+    let without_reads =
+        of_systems().find(|run| run.operations.as_ref().is_some_and(|operations| !operations.has_reads()));
+    let faults = match of_systems().flat_map(|run| &run.faults).filter(|fault| fault.lost.is_some()).count() {
+        0 => without_reads.map(|_| String::new())?,
+        1 => " in 1 fault".into(),
+        count => format!(" in {count} faults"),
     };
-    runs.iter().any(has_only_writes).then(|| Checked {
-        properties: "no write was lost, and the check's own reads are linearizable".into(),
-        is_linearizable: false,
-        gap: Some("a load without reads tests only those; --set reads=0.5 tests more".into()),
+    let steps_of = |run: &&PointRecord| Vec::deserialize(&run.parts.read::<Json>(PART.key)?["check"]["recovery"]).ok();
+    let steps: Vec<Vec<RecoveryLine>> = of_systems().filter_map(steps_of).collect();
+    let all_have = |step| !steps.is_empty() && steps.iter().all(|steps| steps.contains(&step));
+    let recovery = match [RecoveryLine::RestartedMember, RecoveryLine::AllRestarted].map(all_have) {
+        [true, true] => ", at a restarted member, or in a restart of all members",
+        [true, false] => " or at a restarted member",
+        [false, true] => " or in a restart of all members",
+        [false, false] => "",
+    };
+    let reads = if without_reads.is_some() { "the check's own reads are" } else { "the history is" };
+    let advice = |run: &&PointRecord| {
+        let has_inserts = run.axes.get(INSERTS.coordinate).and_then(Json::as_f64).is_some_and(|share| share > 0.5);
+        let inserts = if has_inserts { " --set inserts=0.25" } else { "" };
+        format!("a load without reads tests only those; --set reads=0.5{inserts} tests more")
+    };
+    let stale = if runs.iter().any(|run| run.axis("mode") == "stale") { ", except for stale reads" } else { "" };
+    Some(Checked {
+        properties: format!("no write was lost{faults}{recovery}, and {reads} linearizable{stale}"),
+        is_linearizable: without_reads.is_none(),
+        gap: without_reads.map(advice),
     })
 }
 
@@ -206,17 +258,30 @@ fn watch_line(point: &Point, report: &SystemReport) -> (WatchLine, Option<Witnes
 fn judge(
     point: &Point,
     measured: &Measured,
+    report: &SystemReport,
     found: &HistoryFindings,
     lost: &[LostWrite],
 ) -> Result<Option<PointWarning>, WitnessViolation> {
     let system = point.cluster.protocol;
     let violated = |property, detail| Err(WitnessViolation::OfFamily { property, detail });
+    let last_reads = report.read_back.reads();
+    let after = match report.read_back.steps.last() {
+        Some(RecoveryStep::RestartedMember(member)) => format!(", when member {member} served after its restart"),
+        Some(RecoveryStep::AllRestarted) => ", after a restart of all members".into(),
+        None => String::new(),
+    };
+    let quoted = |read: Option<&RecordedOperation>| {
+        read.map(|read| format!("; {}", evidence::of(point, report, read))).unwrap_or_default()
+    };
     if let Some((first, last)) = lost.first().zip(lost.last()) {
         let count = lost.len();
         let [from, until] = [first, last].map(|write| write.at_ns.max(0) as f64 / 1e9);
+        let example = quoted(last_reads.iter().find(|read| read.key == found.lost_writes[0].key));
         return violated(
             "durability",
-            format!("{system} has lost {count} acknowledged writes, made between {from:.2} s and {until:.2} s"),
+            format!(
+                "{system} has lost {count} acknowledged writes, made between {from:.2} s and {until:.2} s{after}{example}"
+            ),
         );
     }
     if let Some(first) = found.wrong_swaps.first() {
@@ -232,12 +297,20 @@ fn judge(
     let stale = stale_reads(point, found);
     match (&stale, document, &found.verdict) {
         (Some(stale), None, _) => {
-            violated("linearizability", format!("{stale}; that write was lost, or not yet applied there"))
+            let example = quoted(found.stale_reads.iter().min_by_key(|read| read.sent_ns));
+            violated("linearizability", format!("{stale}; that write was lost, or not yet applied there{example}"))
         }
-        (.., Some(Verdict::Violation { key, .. })) => {
+        (.., Some(Verdict::Violation { key, operations, .. })) => {
             let key = String::from_utf8_lossy(key);
+            let is_blamed = |read: &&RecordedOperation| operations.contains(&check::operation_of(read));
+            let reads =
+                report.history.iter().chain(last_reads).filter(|read| !read.is_write && read.key.to_string() == key);
+            let example = quoted(reads.filter(is_blamed).min_by_key(|read| read.answered_ns));
             let cause = "a read was stale, or returned a value that nobody wrote";
-            violated("linearizability", format!("the operations on key {key} of {system} fit no order: {cause}"))
+            violated(
+                "linearizability",
+                format!("the operations on key {key} of {system} fit no order{after}: {cause}{example}"),
+            )
         }
         _ => Ok(stale.zip(document).map(|(stale, document)| {
             NOT_LINEARIZABLE.warn(format!(

@@ -17,6 +17,10 @@ pub(crate) const WARNING_KINDS: &[WarningKind] = &[
         "run with --check, which compares whole values, and with --keep-logs to read the members' logs")
         .marks(Failing, "returned wrong values").told("Wrong reads: ").breaks_safety()
         .raised_by(|it| wrong_reads(it.measured.system.as_ref()?)),
+    warning("unsynced", "a system with the durability fsync acknowledged a write while the syncs of all its members were held",
+        "acknowledge a write only once it is synced, or set `durability` to \"page-cache\" in the config or the description")
+        .marks(Failing, "acknowledged writes before syncing them").told("Unsynced: ").breaks_safety()
+        .raised_by(unsynced),
     warning("server_errors", "a started system answered commands with errors that no fault explains, or lost their requests",
         "remove the cause that the quoted error names")
         .marks(Failing, "failed commands").measured_by(ERRORS).told("").of_overload()
@@ -24,9 +28,10 @@ pub(crate) const WARNING_KINDS: &[WarningKind] = &[
     warning("warming_up", "a started system was still getting faster after a minute of warm-up", "give the members more cores, on which a JIT compiler ends sooner")
         .marks(Disturbing, "still warming up").told("Still warming up: ").understates("the members were still warming up")
         .raised_by(|it| warming_up(it.measured.system.as_ref()?)),
-    warning("no_sync_delayed", "the fault slow-disk had no effect on a member of a system, which made no sync that the run can delay",
-        "lengthen the fault, or make the system sync").told("No effect: ")
-        .raised_by(|it| no_sync_delayed(it.measured.system.as_ref()?)),
+    warning("no_sync_delayed", "the fault slow-disk did not reach the log of a system, or a member made no sync in its time",
+        "lengthen the fault, or make the system sync its log with fsync or fdatasync")
+        .marks(Failing, "the fault missed the log").reaches(|line, _| line["system"]["missed_log"].is_string()).told("No effect: ")
+        .raised_by(|it| no_sync_delayed(it.point, it.measured.system.as_ref()?)),
     warning("endpoint_lost", "an endpoint of the service did not respond for some time", "check that member").told("")
         .raised_by(|it| endpoint_lost(it.measured.system.as_ref()?)),
     warning("unknown_writes", "writes timed out at a member or lost their connection, and were sent again; some may have been applied twice",
@@ -64,16 +69,28 @@ fn wrong_reads(report: &SystemReport) -> Option<String> {
     listed(seen.map(|(reads, what)| format!("{} reads {what}", thousands(reads as f64))))
 }
 
+fn unsynced(repetition: &Repetition<'_>) -> Option<String> {
+    let (system, report) = (repetition.point.cluster.protocol, repetition.measured.system.as_ref()?);
+    report.trial.is_unsynced.then(|| {
+        format!(
+            "{system} acknowledged a write while the syncs of all its members were held, so a power failure can lose \
+             acknowledged writes"
+        )
+    })
+}
+
 fn server_errors(Repetition { measured, record, .. }: &Repetition<'_>) -> Option<String> {
     let last_error = measured.server_error()?;
     let [errors, commands] = [record.errors, record.commands].map(|count| thousands(count as f64));
     Some(format!("{errors} of {commands} commands failed; the last error: {last_error}"))
 }
 
-fn no_sync_delayed(report: &SystemReport) -> Option<String> {
-    Some(match report.never_delayed? {
-        (id, Some(blind_spot)) => format!("slow-disk delayed no sync of member {id}, perhaps because {blind_spot}"),
-        (id, None) => format!("slow-disk delayed nothing, because member {id} made no sync in that time"),
+fn no_sync_delayed(point: &Point, report: &SystemReport) -> Option<String> {
+    Some(match report.trial.missed_log.filter(|_| point.has_slow_disk()) {
+        Some(why) => format!("slow-disk does not reach the log, because {why}; a slow disk's effect is unknown"),
+        None => {
+            format!("slow-disk delayed nothing, because member {} made no sync in that time", report.never_delayed?)
+        }
     })
 }
 

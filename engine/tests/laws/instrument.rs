@@ -58,9 +58,11 @@ impl Ran {
     fn ten_times(&self, config: &str) -> Vec<String> {
         let line = &self.lines()[0];
         let longest = |place| self.lines().iter().map(|line| number(line, place)).fold(0.0, f64::max);
+        // A config cannot ask for more than a day.
+        let tenfold_ms = |place| (longest(place) / 1e5).ceil().min(86_400e3);
         let mut set = vec![
-            format!("warmup={}ms", (longest("/warmup_ns") / 1e5).ceil()),
-            format!("duration={}ms", (longest("/window_ns") / 1e5).ceil()),
+            format!("warmup={}ms", tenfold_ms("/warmup_ns")),
+            format!("duration={}ms", tenfold_ms("/window_ns")),
             format!("repetitions={}", self.lines().len()),
         ];
         for key in ["outstanding", "in_flight_limit"] {

@@ -26,7 +26,11 @@ const BROKEN: &[Row] = &[
     Row { switches: "steady.unreplicated", usual: ("http", 3), test: |store| drop(store.fails_gate("unreplicated", &[])) },
     Row { switches: "steady.minority", usual: ("lines", 5), test: |store| drop(store.fails_gate("unreplicated", &[])) },
     Row { switches: "steady.never-syncs", usual: ("lines", 3), test: |store| drop(store.fails_gate("unsynced", &[])) },
-    Row { switches: "steady.forgets", usual: ("lines", 3), test: |store| store.fails_check("has lost", &[]) },
+    Row { switches: "steady.never-syncs.ring", usual: ("http", 3), test: |store| store.warns("unsynced") },
+    Row { switches: "steady.forgets", usual: ("lines", 3), test: |store| store.fails_check("returned nothing, where `", &[]) },
+    Row { switches: "steady.hole", usual: ("lines", 3), test: |store| store.fails_check("served after its restart", &[]) },
+    Row { switches: "steady.amnesia", usual: ("http", 3), test: |store| store.fails_check("after a restart of all members", &[]) },
+    Row { switches: "steady.never-steps-down", usual: ("lines", 3), test: two_leaders_leave_the_check_undecided },
     Row { switches: "steady.forgets", usual: ("http", 3), test: |store| store.fails_check("lost", &["keys=uniform:50"]) },
     Row { switches: "steady.stale-leader", usual: ("http", 5), test: |store| store.fails_check("stale read", &[]) },
     Row { switches: "steady.misses", usual: ("http", 3), test: |store| drop(store.fails_gate("wrong_reads", &["reads=0.5"])) },
@@ -41,6 +45,9 @@ const BROKEN: &[Row] = &[
 /// | has workers in their own sessions, or a supervisor | faults reach all its processes |
 /// | has followers that get their vote late | each point waits until it replicates |
 /// | writes with `O_DSYNC` | no warning, and a note that its syncs were not tested |
+/// | acknowledges a write at once if it changes nothing | no warning |
+/// | ends if a signal interrupts its sync | it is measured without the filter on its syncs |
+/// | has 64 commands open on one key | its history is decided |
 /// | is four times slower at first | it is measured once it is warm |
 /// | takes 2.5 s for a write | the run grows longer, and reports no overload |
 /// | has a listen backlog of five, or closes connections | no errors, and no wait for `load.resend` |
@@ -51,12 +58,18 @@ const HONEST: &[Row] = &[
     Row { switches: "steady.supervised", usual: ("http", 3), test: |store| drop(store.fails_over()) },
     Row { switches: "steady.late-votes", usual: ("http", 3), test: |store| drop(store.fails_over()) },
     Row { switches: "steady.dsync", usual: ("http", 3), test: syncs_that_the_run_cannot_see_are_not_tested },
+    Row { switches: "steady.syncs.thrifty", usual: ("lines", 3), test: |store| drop(store.passes(&BRIEFLY)) },
+    Row { switches: "steady.syncs.timer", usual: ("lines", 3), test: |store| drop(store.passes(&BRIEFLY)) },
+    Row { switches: "steady", usual: ("lines", 3), test: a_hot_key_is_decided },
     Row { switches: "steady.cold", usual: ("lines", 3), test: the_slow_start_is_not_measured },
     Row { switches: "very-slow", usual: ("http", 3), test: slow_writes_are_no_overload },
     Row { switches: "steady.short-backlog", usual: ("http", 3), test: no_command_waits_for_a_timeout },
     Row { switches: "steady.closes", usual: ("http", 5), test: no_command_waits_for_a_timeout },
     Row { switches: "steady.long-failover", usual: ("lines", 3), test: a_long_failover_is_measured_to_its_end },
 ];
+
+/// A run that is little more than its trial.
+const BRIEFLY: [&str; 5] = ["system-gate", "--set", "outstanding=8", "--set", "duration=1s"];
 
 /// Warnings that accuse a store.
 const ALARMS: [&str; 9] = [
@@ -111,6 +124,18 @@ fn lost_writes_are_errors_and_no_outage(store: &Store) {
 fn syncs_that_the_run_cannot_see_are_not_tested(store: &Store) {
     let line = store.passes(&["system-gate"]);
     assert!(line["described"]["untested_sync"].as_str().is_some_and(|why| why.contains("O_DSYNC")), "{line}");
+}
+
+fn two_leaders_leave_the_check_undecided(store: &Store) {
+    let said = store.run(&["system-failover"], &[]);
+    assert!(said.code == Some(6) && said.out.contains("still leads"), "{said:?}");
+    assert!(whole(&store.desk.stored("points.jsonl"))["system"]["check"]["lost_writes"].is_null());
+}
+
+fn a_hot_key_is_decided(store: &Store) {
+    let set = set_arguments(&["outstanding=64", "duration=2s", "keys=uniform:1", "reads=0.5"]);
+    let line = store.passes(&[&["system-gate", "--check"], &set[..]].concat());
+    assert!(number(&line, "/system/check/reads_of_writes") > 64.0, "{line}");
 }
 
 fn the_slow_start_is_not_measured(store: &Store) {
@@ -180,6 +205,12 @@ impl Store {
     }
 
     #[track_caller]
+    fn warns(&self, warning: &str) {
+        let said = self.run(&BRIEFLY, &[]);
+        assert!(codes(&whole(&self.desk.stored("points.jsonl"))).contains(&warning), "{said:?}");
+    }
+
+    #[track_caller]
     fn fails_check(&self, cause: &str, set: &[&str]) {
         let said = self.run(&["system-failover"], set);
         assert!(said.code == Some(5) && said.err.contains(cause), "{said:?}");
@@ -204,6 +235,8 @@ impl Store {
         let events = line["events"].as_array().expect("a list");
         let successor = events.iter().find(|event| event["kind"] == "leader" && number(event, "/at_ns") > 0.0);
         assert!(successor.is_some_and(|event| event["node"] != line["faults"][0]["target"]), "{line}");
+        let steps = line["system"]["check"]["recovery"].to_string();
+        assert!(steps.contains("restarted-member") && steps.contains("all-restarted"), "{line}");
         line
     }
 }

@@ -29,7 +29,7 @@ use serde::Deserialize;
 use serde_json::Value as Json;
 
 use super::hosts::run_of;
-use super::settling::{Goal, Settled, settle};
+use super::settling::{Goal, Outcome, Settled, settle};
 
 /// Returns the runner of a point: that of a family, or else the one with clients and a cluster.
 pub(super) fn runner_of(point: &Point) -> &'static dyn Runner {
@@ -56,6 +56,12 @@ pub(super) struct Examined {
 impl AsRef<Measured> for Examined {
     fn as_ref(&self) -> &Measured {
         &self.measured
+    }
+}
+
+impl Outcome for Examined {
+    fn ends_run(&self) -> bool {
+        self.found.violation.is_some() && !self.found.is_known_unsafe
     }
 }
 
@@ -198,11 +204,13 @@ impl Task<'_> {
         observer: &mut dyn Observer,
     ) -> Result<Settled<Examined>, RunError> {
         let Self { experiment, point, point_run, label, to_prove } = self;
-        let instrument = known.unwrap_or_else(|| Instrument {
+        let mut instrument = known.unwrap_or_else(|| Instrument {
             point: point.with_whole_values_if(is_traced(experiment, point)),
             run: run_of(experiment.spec, point),
             ample: BTreeSet::new(),
         });
+        // The check of a recovery takes as long as several failovers.
+        instrument.point.checks_recovery = point_run.repetition == 0;
         settle(experiment.spec, &Goal::of(experiment.spec, to_prove), instrument, &mut |point, run| {
             let live = observer.live();
             measure(experiment, (point, run), (point_run, label), live, interrupted, &mut |phase| observer.phase(phase))

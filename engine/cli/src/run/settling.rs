@@ -43,11 +43,21 @@ pub(super) struct Unsettled {
     pub(super) bounds: BTreeMap<String, Bounds>,
 }
 
+/// The result of one measurement.
+pub(super) trait Outcome: AsRef<Measured> {
+    /// Returns true if it has a violation, which another measurement might not show again.
+    fn ends_run(&self) -> bool {
+        false
+    }
+}
+
+impl Outcome for Box<Measured> {}
+
 /// Measures a point once, with the faults that it has.
 type Measure<'a, T> = dyn FnMut(&Point, Run) -> Result<T, RunError> + 'a;
 
 /// Measures a point until its results meet the goal, starting from an instrument.
-pub(super) fn settle<T: AsRef<Measured>>(
+pub(super) fn settle<T: Outcome>(
     spec: &Spec,
     goal: &Goal,
     mut instrument: Instrument,
@@ -69,7 +79,8 @@ pub(super) fn settle<T: AsRef<Measured>>(
     let mut attempt = settling.attempt(instrument)?;
     loop {
         attempt = settling.grow_room(attempt)?;
-        let Some(need) = time::need(spec, goal, &attempt) else { return Ok(settling.conclude(attempt, None)) };
+        let need = time::need(spec, goal, &attempt).filter(|_| !attempt.outcome.ends_run());
+        let Some(need) = need else { return Ok(settling.conclude(attempt, None)) };
         let Instrument { point, run, .. } = &attempt.instrument;
         let wanted = run.at_least(point, need.warmup, need.duration);
         if wanted == *run {
@@ -131,7 +142,7 @@ struct Attempt<T> {
     cost: Duration,
 }
 
-impl<T: AsRef<Measured>> Settling<'_, '_, T> {
+impl<T: Outcome> Settling<'_, '_, T> {
     fn attempt(&mut self, instrument: Instrument) -> Result<Attempt<T>, RunError> {
         let Instrument { point, run, .. } = &instrument;
         let began = Instant::now();

@@ -20,6 +20,7 @@ use std::fmt::{self, Write as _};
 use std::io::{self, BufRead, Write};
 
 use bytes::Bytes;
+use rustc_hash::FxHashMap;
 use serde::{Deserialize, Serialize};
 
 /// Kind of a client operation.
@@ -135,11 +136,11 @@ impl History {
 
     /// Groups the operations by key, in key order.
     pub fn by_key(&self) -> BTreeMap<&Bytes, Vec<&Operation>> {
-        let mut keys: BTreeMap<&Bytes, Vec<&Operation>> = BTreeMap::new();
+        let mut keys: FxHashMap<&Bytes, Vec<&Operation>> = FxHashMap::default();
         for operation in &self.operations {
             keys.entry(&operation.key).or_default().push(operation);
         }
-        keys
+        keys.into_iter().collect()
     }
 
     /// Writes one operation per line.

@@ -2,9 +2,9 @@
 //!
 //! There are two checkers:
 //!
-//! - [`linearizability`] searches for an order of operations. Its only input is a [`History`] with the time of each
-//!   operation, and it asks whether any order explains every client's results. It knows nothing of the system, and the
-//!   search can be expensive. It serves simulated runs and histories from elsewhere.
+//! - [`linearizability`] looks for an order of operations. Its only input is a [`History`] with the time of each
+//!   operation, and it asks whether any order explains every client's results. It knows nothing of the system. It serves the
+//!   simulator, quorums and outside systems.
 //! - [`witness`] verifies an order that is already known: the slots of the replicated log. From the batches that every
 //!   replica applied and the results that every client received, it checks that this order is complete, the same on all
 //!   replicas and consistent with real time, and that replaying it gives the same results. This takes only one pass, so it

@@ -26,7 +26,7 @@ use super::channel::{Inlet, Outlet};
 use super::child::{self, ChildError};
 use super::container::{Container, Engine, Image};
 use super::error::ending;
-use super::syncs::SyncDelay;
+use super::syncs::{SyncDelay, SyncFilter};
 use super::tree::ProcessTree;
 use super::user::User;
 
@@ -47,7 +47,7 @@ pub struct Launch {
     pub image: Option<Image>,
     /// A folder that a container can read, besides its own.
     pub read_only_folder: Option<PathBuf>,
-    pub has_sync_delay: bool,
+    pub sync_filter: Option<SyncFilter>,
 }
 
 /// A program that was started.
@@ -86,7 +86,7 @@ struct Preparation {
     before: Vec<Vec<OsString>>,
     sidecar: Option<Vec<OsString>>,
     user: Option<User>,
-    has_sync_delay: bool,
+    sync_filter: Option<SyncFilter>,
     /// True for the client of an engine, which leaves a half-made container behind if it is killed.
     outlives_run: bool,
 }
@@ -122,7 +122,7 @@ impl Sweeper {
     pub fn launch(&mut self, index: usize, launch: &Launch, folder: &Path, log: &Path) -> io::Result<Started> {
         let mark = self.leftovers.marks.start + index as u64;
         let is_container = launch.image.is_some();
-        let Launch { command, before, sidecar, variables, user, has_sync_delay, .. } = match &launch.image {
+        let Launch { command, before, sidecar, variables, user, sync_filter, .. } = match &launch.image {
             Some(image) => self.in_containers(launch, image, folder, mark)?,
             None => launch.clone(),
         };
@@ -156,10 +156,10 @@ impl Sweeper {
         } else {
             ProcessTree::mark(&child, mark)
         };
-        let preparation = Preparation { before, sidecar, user, has_sync_delay, outlives_run: is_container };
+        let preparation = Preparation { before, sidecar, user, sync_filter, outlives_run: is_container };
         // The next check finds a child that has ended already.
         let _ = Outlet::new(ours.try_clone()?).send_in_pieces(&preparation);
-        let sync_delay = has_sync_delay.then(|| SyncDelay::start(ours)).transpose()?;
+        let sync_delay = sync_filter.map(|_| SyncDelay::start(ours)).transpose()?;
         Ok(Started { child, tree, sync_delay, is_container })
     }
 
@@ -189,7 +189,7 @@ impl Sweeper {
             sidecar: launch.sidecar.as_ref().map(&mut wrap),
             command: wrap(&launch.command),
             variables: container.engine_variables(),
-            has_sync_delay: launch.has_sync_delay,
+            sync_filter: launch.sync_filter,
             ..Launch::default()
         })
     }
@@ -230,8 +230,8 @@ pub fn member(run: i32, command: &[OsString]) -> Result<(), ChildError> {
         note(&format!("fatal: cannot {what}: {error}"));
         ChildError::Failed
     };
-    if preparation.has_sync_delay {
-        SyncDelay::submit_to(&parent).map_err(|error| fail("install the seccomp filter", error))?;
+    if let Some(filter) = preparation.sync_filter {
+        SyncDelay::submit_to(&parent, filter).map_err(|error| fail("install the seccomp filter", error))?;
     }
     preparation.user.map_or(Ok(()), User::assume).map_err(|error| fail("switch to `user`", error))?;
     // A change of the user clears this setting.

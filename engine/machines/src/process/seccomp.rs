@@ -18,9 +18,9 @@ pub(super) struct Listener(pub(super) OwnedFd);
 pub(super) struct StoppedCall(u64);
 
 impl Listener {
-    /// Installs the filter in this thread, from which its children inherit it.
-    pub(super) fn install() -> io::Result<Self> {
-        let instructions = instructions(AUDIT_ARCH.ok_or(io::ErrorKind::Unsupported)?);
+    /// Installs the filter in this thread, from which its children inherit it. If it `hides_io_uring`, the kernel seems to lack that.
+    pub(super) fn install(hides_io_uring: bool) -> io::Result<Self> {
+        let instructions = instructions(AUDIT_ARCH.ok_or(io::ErrorKind::Unsupported)?, hides_io_uring);
         match Self::load(&instructions) {
             // Only root may filter a process that can still gain privileges, as through `sudo`.
             Err(error) if error.raw_os_error() == Some(libc::EACCES) => {
@@ -72,7 +72,7 @@ impl AsFd for Listener {
 }
 
 /// Returns the filter in classic BPF, whose jumps count the instructions that they skip.
-fn instructions(arch: u32) -> Vec<sock_filter> {
+fn instructions(arch: u32, hides_io_uring: bool) -> Vec<sock_filter> {
     let instruction = |code: u32, k, jt, jf| sock_filter { code: code as u16, jt, jf, k };
     let load = |offset: usize| instruction(libc::BPF_LD | libc::BPF_W | libc::BPF_ABS, offset as u32, 0, 0);
     let jump = |test, value, if_so, if_not| instruction(libc::BPF_JMP | test | libc::BPF_K, value, if_so, if_not);
@@ -80,6 +80,10 @@ fn instructions(arch: u32) -> Vec<sock_filter> {
     let report = instruction(libc::BPF_RET | libc::BPF_K, libc::SECCOMP_RET_USER_NOTIF, 0, 0);
     let mut all = vec![load(offset_of!(seccomp_data, arch)), jump(libc::BPF_JEQ, arch, 1, 0), allow];
     all.push(load(offset_of!(seccomp_data, nr)));
+    if hides_io_uring {
+        let fail = instruction(libc::BPF_RET | libc::BPF_K, libc::SECCOMP_RET_ERRNO | libc::ENOSYS as u32, 0, 0);
+        all.extend([jump(libc::BPF_JEQ, libc::SYS_io_uring_setup as u32, 0, 1), fail]);
+    }
     for &call in SYNCS {
         all.extend([jump(libc::BPF_JEQ, call as u32, 0, 1), report]);
     }

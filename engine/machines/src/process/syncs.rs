@@ -32,6 +32,14 @@ struct Shared {
     changed: OwnedFd,
 }
 
+/// The calls of a program that its filter changes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum SyncFilter {
+    Syncs,
+    /// The program also cannot set up an `io_uring`, through which it could sync unseen.
+    WithoutIoUring,
+}
+
 /// The reason why a program may sync without being delayed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum BlindSpot {
@@ -46,13 +54,13 @@ impl SyncDelay {
     /// Returns whether this process can filter its children. It tries that on a thread of its own.
     pub fn is_available() -> bool {
         static IS_AVAILABLE: LazyLock<bool> =
-            LazyLock::new(|| thread::spawn(|| Listener::install().is_ok()).join().unwrap_or(false));
+            LazyLock::new(|| thread::spawn(|| Listener::install(false).is_ok()).join().unwrap_or(false));
         *IS_AVAILABLE
     }
 
     /// Filters this process and its descendants, and sends the listener to the process that will [`start`](Self::start) serving it.
-    pub(super) fn submit_to(parent: &UnixStream) -> io::Result<()> {
-        descriptors::send(parent, &[Listener::install()?])
+    pub(super) fn submit_to(parent: &UnixStream, filter: SyncFilter) -> io::Result<()> {
+        descriptors::send(parent, &[Listener::install(filter == SyncFilter::WithoutIoUring)?])
     }
 
     /// Serves the syncs of the child at the other end of a socket, at first without a delay.
@@ -146,7 +154,8 @@ impl fmt::Display for BlindSpot {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         formatter.write_str(match self {
             Self::NoFilter => {
-                "a seccomp filter cannot be used here (it needs Linux 5.19, and members that gain no privileges)"
+                "a seccomp filter cannot be used here (it needs Linux 5.19, and members that gain no privileges and repeat an \
+                 interrupted sync)"
             }
             Self::Daemon => "Docker starts the members outside of the run's seccomp filter",
             Self::IoUring => "a member uses io_uring",

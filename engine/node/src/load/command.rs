@@ -76,11 +76,17 @@ impl DrawnCommand {
 /// Replaces the filler of a value by random bytes that follow from its version, so that it does not compress.
 pub fn randomize_filler(value: &mut [u8]) {
     let Some((version, filler)) = value.split_first_chunk_mut() else { return };
-    // The versions of preloaded keys are one step of the generator apart, so as seeds they would give one stream, shifted by a word.
-    let mut prng = Prng::new(Prng::new(u64::from_le_bytes(*version)).next_u64());
+    let mut prng = filler_prng(*version);
     let (words, rest) = filler.as_chunks_mut();
     words.fill_with(|| prng.next_u64().to_le_bytes());
     rest.copy_from_slice(&prng.next_u64().to_le_bytes()[..rest.len()]);
+}
+
+/// Returns the generator of the filler of a value with this version.
+#[inline]
+pub fn filler_prng(version: [u8; 8]) -> Prng {
+    // The versions of preloaded keys are one step of the generator apart, so as seeds they would give one stream, shifted by a word.
+    Prng::new(Prng::new(u64::from_le_bytes(version)).next_u64())
 }
 
 /// The bytes of a payload that are not random.

@@ -58,6 +58,14 @@ impl Identity {
         config.alpn_protocols = vec![b"h2".to_vec()];
         Ok(Arc::new(config))
     }
+
+    #[cfg(test)]
+    pub(super) fn server_config(&self) -> Result<rustls::ServerConfig, rustls::Error> {
+        rustls::ServerConfig::builder_with_provider(self.client_config()?.crypto_provider().clone())
+            .with_safe_default_protocol_versions()?
+            .with_no_client_auth()
+            .with_single_cert(vec![self.certificate.clone().into()], PrivatePkcs8KeyDer::from(self.key.clone()).into())
+    }
 }
 
 fn pem(label: &str, der: &[u8]) -> String {

@@ -113,7 +113,7 @@ pub struct SessionBuffers {
     pub output: BytesMut,
     /// Replies, each with the id of its request.
     pub replies: Vec<(u64, SystemReply)>,
-    /// True once the member has closed the connection, so that no input follows.
+    /// True once the member has closed the connection in good order, so that the input is complete.
     pub(crate) is_at_end: bool,
     /// The time for which the member has asked the client to wait after the last reply.
     pub(crate) retry_after: Option<Duration>,
@@ -280,6 +280,7 @@ pub(crate) struct Replication {
 
 /// The settings of a point that concern its system.
 #[derive(Clone, Debug)]
+#[expect(clippy::struct_excessive_bools, reason = "independent properties")]
 #[non_exhaustive]
 pub struct SystemSettings {
     /// `cluster.heartbeat`.
@@ -304,6 +305,8 @@ pub struct SystemSettings {
     pub(crate) is_native: bool,
     /// True if each command of the session is for a slot that its node is importing.
     pub(crate) is_asking: bool,
+    /// True if the session is the conductor's, whose reads must show all that a member has.
+    pub(crate) is_for_upkeep: bool,
     /// `reads.followers`.
     pub(crate) reads_at_followers: bool,
     /// The id of the member that a session is for.
@@ -395,6 +398,7 @@ impl SystemSettings {
             origin: String::new(),
             is_native: false,
             is_asking: false,
+            is_for_upkeep: false,
             reads_at_followers: point.reads.followers,
             member: 0,
             cluster: Vec::new(),

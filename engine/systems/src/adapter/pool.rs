@@ -164,11 +164,7 @@ impl Pool {
 
     /// Waits until a connection has news, and no longer than `limit`, which must be whole milliseconds. The next turn handles them.
     pub(super) fn wait(&mut self, limit: Duration) -> io::Result<()> {
-        let limit = Timespec::try_from(limit).map_err(io::Error::other)?;
-        match epoll::wait(&self.epoll, spare_capacity(&mut self.events), Some(&limit)) {
-            Ok(_) | Err(Errno::INTR) => Ok(()),
-            Err(error) => Err(error.into()),
-        }
+        wait_for_events(&self.epoll, &mut self.events, limit)
     }
 
     /// Handles the connections that have news, after looking for them if it `is_readable`, and sends the requests that can leave.
@@ -459,6 +455,15 @@ impl Pool {
 
     fn open_count(&self) -> usize {
         self.size.connections - self.free.len()
+    }
+}
+
+/// Appends the events of an epoll, and waits for the first no longer than `limit`.
+pub(super) fn wait_for_events(epoll: &OwnedFd, events: &mut Vec<epoll::Event>, limit: Duration) -> io::Result<()> {
+    let limit = Timespec::try_from(limit).map_err(io::Error::other)?;
+    match epoll::wait(epoll, spare_capacity(events), Some(&limit)) {
+        Ok(_) | Err(Errno::INTR) => Ok(()),
+        Err(error) => Err(error.into()),
     }
 }
 

@@ -12,13 +12,11 @@ use std::time::{Duration, Instant};
 
 use bytes::BytesMut;
 use rustc_hash::FxHashMap;
-use rustix::buffer::spare_capacity;
 use rustix::event::epoll::{self, EventData, EventFlags};
-use rustix::event::{PollFd, PollFlags, Timespec};
-use rustix::io::Errno;
+use rustix::event::{PollFd, PollFlags};
 
 use super::address::MemberAddress;
-use super::pool::{NewSession, OwnedRequest, Pool, PoolSize};
+use super::pool::{NewSession, OwnedRequest, Pool, PoolSize, wait_for_events};
 use super::topology::{Directory, Routes, SLOTS, slot_of};
 use super::{MemberStatus, SystemReply, SystemRequest};
 use crate::described::encoding::put_key;
@@ -133,10 +131,7 @@ impl Router {
     pub(super) fn turn(&mut self, is_readable: bool) -> io::Result<()> {
         self.events.clear();
         if is_readable {
-            match epoll::wait(&self.epoll, spare_capacity(&mut self.events), Some(&Timespec::default())) {
-                Ok(_) | Err(Errno::INTR) => {}
-                Err(error) => return Err(error.into()),
-            }
+            wait_for_events(&self.epoll, &mut self.events, Duration::ZERO)?;
         }
         for event in &self.events {
             let target = &mut self.targets[event.data.u64() as usize];

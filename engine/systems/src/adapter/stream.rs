@@ -82,7 +82,6 @@ impl Stream {
         let unread_bytes = self.buffers.input.len();
         let read = if is_readable { unless_blocked(self.read()) } else { Ok(()) };
         self.received_bytes += self.buffers.input.len() - unread_bytes;
-        self.buffers.is_at_end = read.as_ref().is_err_and(|error| error.kind() == ErrorKind::UnexpectedEof);
         self.session.exchange(&mut self.buffers)?;
         read.and_then(|()| unless_blocked(self.write()))
     }
@@ -162,20 +161,23 @@ impl Stream {
 
     fn read(&mut self) -> io::Result<()> {
         let Self { socket, tls, buffers, scratch, .. } = self;
-        let closed = || io::Error::new(ErrorKind::UnexpectedEof, "it closed the connection");
+        let closed = |how| io::Error::new(ErrorKind::UnexpectedEof, format!("it closed the connection{how}"));
         let Some(tls) = tls else {
             let bytes = socket.read(scratch)?;
             buffers.input.extend_from_slice(&scratch[..bytes]);
-            return if bytes > 0 { Ok(()) } else { Err(closed()) };
+            buffers.is_at_end = bytes == 0;
+            return if buffers.is_at_end { Err(closed("")) } else { Ok(()) };
         };
         if tls.read_tls(socket)? == 0 {
-            return Err(closed());
+            // The input may be cut short (RFC 9112, section 9.8).
+            return Err(closed(" without the close_notify of TLS"));
         }
         let state = tls.process_new_packets().map_err(|error| refusal(&error))?;
         let start = buffers.input.len();
         buffers.input.resize(start + state.plaintext_bytes_to_read(), 0);
         tls.reader().read_exact(&mut buffers.input[start..])?;
-        if state.peer_has_closed() { Err(closed()) } else { Ok(()) }
+        buffers.is_at_end = state.peer_has_closed();
+        if buffers.is_at_end { Err(closed("")) } else { Ok(()) }
     }
 
     fn write(&mut self) -> io::Result<()> {
@@ -231,3 +233,49 @@ fn refusal(error: &rustls::Error) -> io::Error {
 }
 
 const READ_BYTES: usize = 64 << 10;
+
+#[cfg(test)]
+mod tests {
+    use std::net::TcpListener;
+
+    use rustls::{ServerConnection, StreamOwned};
+
+    use super::super::identity::Identity;
+    use super::*;
+
+    struct Idle;
+
+    impl SystemSession for Idle {
+        fn request(&mut self, _: u64, _: SystemRequest<'_>, _: &mut SessionBuffers) {}
+
+        fn exchange(&mut self, _: &mut SessionBuffers) -> io::Result<()> {
+            Ok(())
+        }
+    }
+
+    #[test]
+    fn input_over_tls_is_complete_only_after_close_notify() {
+        for notifies in [true, false] {
+            let listener = TcpListener::bind("127.0.0.1:0").expect("a port");
+            let socket = listener.local_addr().expect("an address");
+            let identity = Identity::generate(&[socket.ip()]).expect("a key");
+            let mut address = MemberAddress::fixed("member".into(), socket);
+            address.tls = Some((identity.client_config().expect("valid"), socket.ip().into()));
+            let tls = ServerConnection::new(identity.server_config().expect("valid").into()).expect("valid");
+            let server = std::thread::spawn(move || {
+                let mut stream = StreamOwned::new(tls, listener.accept()?.0);
+                stream.write_all(b"head")?;
+                if notifies {
+                    stream.conn.send_close_notify();
+                }
+                stream.flush()
+            });
+            let mut stream = Stream::open(&address, Box::new(Idle)).expect("it dials");
+            while stream.turn(true).is_ok() {
+                rustix::event::poll(&mut [stream.interest()], None).expect("it waits");
+            }
+            server.join().expect("no panic").expect("it has sent all");
+            assert_eq!((&stream.buffers.input[..], stream.buffers.is_at_end), (&b"head"[..], notifies));
+        }
+    }
+}

@@ -1,14 +1,13 @@
 //! The values that a system gets. The load's own have a version and then one letter, which a store could compress to nothing.
 
-use quorumbench_protocols::Prng;
+use quorumbench_node::load::command::filler_prng;
 
 /// Replaces the filler of a value by random letters and digits that follow from its version. No wire protocol needs to escape those.
 ///
 /// Compression shrinks the resulting value by at most a quarter.
 pub(crate) fn fill_with_letters(value: &mut [u8]) {
     let Some((version, filler)) = value.split_first_chunk_mut() else { return };
-    // The versions of preloaded keys are one step of the generator apart, so as seeds they would give one stream, shifted by a word.
-    let mut seeds = Prng::new(Prng::new(u64::from_le_bytes(*version)).next_u64());
+    let mut seeds = filler_prng(*version);
     let mut lanes = [0; LANES];
     for lane in lanes.iter_mut().take(filler.len().div_ceil(size_of::<u64>())) {
         *lane = seeds.next_u64();

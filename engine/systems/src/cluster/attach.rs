@@ -85,7 +85,7 @@ pub(super) fn serves(service: &Service) -> io::Result<bool> {
     // A refusal says more than the silence of a member that is down, or than a follower, which takes no writes.
     let refusal = board.members.iter().position(|member| member.error.is_some() && member.is_passed_over());
     let lacks_leader = are_asked
-        && (service.point.has_driver() || service.database().is_some() && !board.is_routed)
+        && (service.point.has_driver() || service.info.needs_leader && !board.is_routed)
         && board.leader.is_none();
     if board.members.iter().all(has_failed) || refusal.is_some() && lacks_leader {
         let id = refusal.unwrap_or_default();

@@ -194,6 +194,12 @@ impl StatusBoard {
         self.members.iter().position(|member| member.status.leads && member.status.term < newest_term)
     }
 
+    /// Lists the endpoints that claim to lead, besides the one that gets the writes.
+    pub(super) fn rivals(&self) -> impl Iterator<Item = usize> {
+        let claims = |&id: &usize| self.members[id].status.leads && !self.members[id].is_shared;
+        (0..self.members.len()).filter(claims).filter(|&id| self.leader.is_some_and(|leader| leader != id))
+    }
+
     /// Returns the endpoint that gets the writes while none leads. It stays the same for as long as it serves and responds.
     pub(super) fn forwarder(&mut self, now: Nanos) -> Option<usize> {
         let count = self.members.len();

@@ -161,6 +161,7 @@ impl FaultTarget for SystemCluster {
         self.end_sync_delay(index);
         self.faults[index] = ActiveFaults::default();
         self.update_links();
+        self.restarted = Some(index);
         self.note(EventKind::Restarted, index);
         self.note_fault();
         self.start_member(index).map_err(|error| self.failed(error))

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use quorumbench_harness::cluster::reports::system::{RecordedOperation, RequestCounts, hash_of};
+use quorumbench_harness::cluster::reports::system::{RecordedOperation, RequestCounts};
 use quorumbench_node::load::preload::Preload;
 use quorumbench_protocols::{Frame, Head, Nanos, NodeId, Payload, Recipients, Transmit};
 use quorumbench_transports::sleep::Sleep;
@@ -243,18 +243,17 @@ impl Gateway {
             _ => None,
         };
         let operation = (!is_stale && self.history.is_some()).then(|| {
-            Box::new(RecordedOperation {
+            let operation = RecordedOperation {
                 key,
                 is_write: value.is_some(),
-                value: value.map(hash_of),
                 client: self.client.0,
                 member: link.member as u32,
                 sent_ns: now.0,
                 waited_ns: first_sent.map_or(0, |at| now.saturating_since(at)),
-                answered_ns: None,
-                version: None,
                 expected,
-            })
+                ..RecordedOperation::default()
+            };
+            Box::new(operation.with_value(value))
         });
         let max_open =
             link.connection.as_ref().and_then(MemberConnection::max_open).filter(|&most| link.open.len() >= most);

@@ -10,7 +10,7 @@ use quorumbench_harness::cluster::reports::node_report::NodeReport;
 use quorumbench_harness::cluster::reports::system::MemberLog;
 use quorumbench_machines::packets::Network;
 use quorumbench_machines::process::ports::{ReservedPort, reserve};
-use quorumbench_machines::process::syncs::BlindSpot;
+use quorumbench_machines::process::syncs::{BlindSpot, SyncFilter};
 use quorumbench_machines::remote::{HostsReport, PointHosts};
 use quorumbench_node::measure::Window;
 use quorumbench_protocols::NodeId;
@@ -89,13 +89,13 @@ trait MemberProcesses: Debug {
 }
 
 impl StartedMembers {
-    /// Reserves ports, finds the program and creates the folders, but starts no member. Only one that `filters_syncs` can have them delayed.
+    /// Reserves ports, finds the program and creates the folders, but starts no member. Only one with a `filter` can have them delayed.
     pub(super) fn new(
         point: &Point,
         adapter: &'static dyn System,
         run: u64,
         network: &Network,
-        filters_syncs: bool,
+        filter: Option<SyncFilter>,
     ) -> io::Result<Self> {
         let hosts = (point.cluster.placement == Placement::Hosts).then(|| PointHosts::of(point)).transpose()?;
         let (mut reserved, mut addresses) = (Vec::new(), Vec::new());
@@ -118,8 +118,8 @@ impl StartedMembers {
         let identity = has_tls.then(|| Identity::generate(&ips)).transpose()?;
         let plan = ClusterPlan { addresses, secret: format!("s{:032x}", random_number()?), identity };
         let processes: Box<dyn MemberProcesses> = match &hosts {
-            Some(hosts) => Box::new(HostedMembers::new(point, hosts, &plan, filters_syncs)?),
-            None => Box::new(LocalMembers::new(point, adapter, run, &plan, filters_syncs)?),
+            Some(hosts) => Box::new(HostedMembers::new(point, hosts, &plan, filter)?),
+            None => Box::new(LocalMembers::new(point, adapter, run, &plan, filter)?),
         };
         Ok(Self {
             setup: Setup::of(point)?,
@@ -248,7 +248,7 @@ pub fn try_hosts(points: &[Point]) -> io::Result<()> {
         let needs = (point.cluster.protocol, point.cluster.replicas, &point.settings, point.has_slow_disk());
         if !tried.contains(&needs) {
             tried.push(needs);
-            StartedMembers::new(point, info.adapter, fresh_run(), &Network::default(), false)?;
+            StartedMembers::new(point, info.adapter, fresh_run(), &Network::default(), None)?;
         }
     }
     Ok(())

@@ -19,12 +19,12 @@ use quorumbench_harness::cluster::reports::event::EventKind;
 use quorumbench_harness::cluster::reports::node_report::{NodeReport, Usage};
 use quorumbench_harness::cluster::reports::orders::Shared;
 use quorumbench_harness::cluster::reports::system::{
-    MemberLog, MemberRecords, RecordedOperation, SystemReport, TrialFindings, WarmUp,
+    MemberLog, MemberRecords, ReadBack, SystemReport, TrialFindings, WarmUp,
 };
 use quorumbench_machines::host::NodeCpus;
 use quorumbench_machines::packets::Network;
 use quorumbench_machines::process::error::DriveError;
-use quorumbench_protocols::quorum::majority;
+use quorumbench_machines::process::syncs::{BlindSpot, SyncFilter};
 use quorumbench_protocols::{Nanos, NodeId};
 use quorumbench_transports::Transport;
 
@@ -44,8 +44,10 @@ mod guard;
 pub(crate) mod logs;
 mod members;
 mod promotions;
+mod read_back;
 mod recovery;
 pub(crate) mod removal;
+mod restarts;
 mod service;
 mod sharing;
 pub(crate) mod trial;
@@ -80,6 +82,8 @@ pub(crate) struct SystemCluster {
     faults: Vec<ActiveFaults>,
     /// For each member that is paused or killed, the time at which none of its threads ran any more.
     stopped_since: Vec<Option<Nanos>>,
+    /// The last member that a fault has restarted.
+    restarted: Option<usize>,
     /// True once a fault has made links lose packets.
     has_loss: bool,
     /// The first member whose syncs were to be delayed, but which made none in that time.
@@ -140,7 +144,9 @@ impl SystemCluster {
         let is_shared = sharing::is_allowed(point, setups);
         let warm = sharing::take(point).filter(|_| is_shared);
         let origin = warm.map_or_else(|| Origin::Fresh(fresh_run()), |warm| Origin::Warm(Box::new(warm)));
-        let mut cluster = Self::new(point, control, network, trial, origin, point.has_slow_disk()).map_err(failed)?;
+        let can_filter = trial.missed_log != Some(BlindSpot::NoFilter);
+        let filter = (point.has_slow_disk() && can_filter).then_some(SyncFilter::Syncs);
+        let mut cluster = Self::new(point, control, network, trial, origin, filter).map_err(failed)?;
         cluster.is_shared = is_shared;
         cluster.is_checked = setups.iter().any(|setup| setup.record.trace);
         let prepared = cluster.prepare(Growth::of(point, cluster.service.info, timing), goes_on);
@@ -156,7 +162,7 @@ impl SystemCluster {
         network: Network,
         trial: TrialFindings,
         origin: Origin,
-        filters_syncs: bool,
+        filter: Option<SyncFilter>,
     ) -> io::Result<Self> {
         let info = SystemInfo::of(point.cluster.protocol).expect("the protocol is a system");
         let (run, warm_up, written_bytes) = match &origin {
@@ -167,7 +173,7 @@ impl SystemCluster {
             Origin::Warm(warm) => (Some(warm.members), warm.drivers),
             Origin::Fresh(_) if point.is_attached() => (None, Drivers::of(point, info, run, &network)?),
             Origin::Fresh(_) => (
-                Some(StartedMembers::new(point, info.adapter, run, &network, filters_syncs)?),
+                Some(StartedMembers::new(point, info.adapter, run, &network, filter)?),
                 Drivers::of(point, info, run, &network)?,
             ),
         };
@@ -198,6 +204,7 @@ impl SystemCluster {
             run,
             faults: (0..point.cluster.replicas).map(|_| ActiveFaults::default()).collect(),
             stopped_since: vec![None; point.cluster.replicas],
+            restarted: None,
             has_loss: false,
             never_delayed: None,
             clients: Vec::new(),
@@ -317,25 +324,6 @@ impl SystemCluster {
         }
     }
 
-    /// Ends all faults that keep a majority from serving, and reads the written keys.
-    fn read_back(&mut self, history: &mut Vec<RecordedOperation>) -> io::Result<Vec<RecordedOperation>> {
-        let ids = 0..self.faults.len();
-        for id in ids.clone() {
-            if self.faults[id].is_off {
-                self.kill_member(id);
-            }
-            self.set_paused(id, false);
-        }
-        let down: Vec<usize> = ids.filter(|&id| self.members.as_ref().is_some_and(|it| !it.is_up(id))).collect();
-        if self.faults.len() - down.len() < majority(self.faults.len()) {
-            down.into_iter().try_for_each(|id| self.start_member(id))?;
-        }
-        self.faults.fill_with(ActiveFaults::default);
-        self.update_links();
-        let read = self.upkeep_after_load().and_then(|mut upkeep| upkeep.read_back(history));
-        read.map_err(|error| io::Error::other(format!("the check cannot read the keys back: {error}")))
-    }
-
     /// Returns the findings that need no history.
     fn report(&self) -> SystemReport {
         let Service { board, addresses, counts, control, .. } = &*self.service;
@@ -357,7 +345,7 @@ impl SystemCluster {
                 trial: self.trial,
                 warm_up: self.warm_up,
                 tells_applied: board.members.iter().any(|member| member.status.applied > 0),
-                never_delayed: self.never_delayed.map(|id| (id, members.blind_spot())),
+                never_delayed: self.never_delayed,
                 ..report
             };
         }
@@ -491,21 +479,19 @@ impl Cluster for SystemCluster {
         (0..self.faults.len()).for_each(|id| self.end_sync_delay(id));
         let mut history = std::mem::take(&mut *self.service.history.lock());
         let report = self.report();
-        let last_reads = match self.service.failure().map_or_else(|| self.check_still_serving(), |_| Ok(())) {
-            Ok(()) if self.is_checked => self.read_back(&mut history),
-            served => served.map(|()| Vec::new()),
-        };
+        let (mut read_back, read_error) =
+            match self.service.failure().map_or_else(|| self.check_still_serving(), |_| Ok(())) {
+                Ok(()) if self.is_checked => self.read_back(&mut history),
+                served => (ReadBack::default(), served.err()),
+            };
         let watchers = self.watchers.end(&self.service, &history);
-        let (last_reads, read_error) = match last_reads {
-            Ok(reads) => (reads, None),
-            Err(error) => (Vec::new(), Some(error)),
-        };
+        if read_back.reads.is_some()
+            && let Err(error) = self.check_recovery(&mut history, &mut read_back)
+        {
+            read_back.gap = Some(self.with_logs(error).to_string());
+        }
         let removal_error = self.remove_keys().err();
-        let report = SystemReport {
-            lacks_last_reads: self.is_checked && read_error.is_some(),
-            keys_left: removal_error.as_ref().map(ToString::to_string),
-            ..report
-        };
+        let report = SystemReport { keys_left: removal_error.as_ref().map(ToString::to_string), ..report };
         let failure = self.service.failure().or(removal_error).or(read_error).map(|error| self.failed(error));
         let has_use_for_logs = self.is_checked || logs::is_requested();
         let logs = if has_use_for_logs { self.logs() } else { Vec::new() };
@@ -514,7 +500,8 @@ impl Cluster for SystemCluster {
             logs,
             first_writes: self.service.point.preload().map(|it| first_writes(&it, &history)).unwrap_or_default(),
             history,
-            last_reads,
+            read_back,
+            foreign_values: std::mem::take(&mut self.service.foreign_values.lock()),
             watchers: watchers.map_err(|error| self.failed(error))?,
             ..report
         });

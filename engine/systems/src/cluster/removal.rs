@@ -18,7 +18,7 @@ use quorumbench_machines::process::error::DriveError;
 
 use super::members::Drivers;
 use super::service::Service;
-use super::upkeep::KeyPresence;
+use super::upkeep::{KeyPresence, Upkeep};
 use super::{Origin, SystemCluster};
 use crate::adapter::growth::{Growth, KeyNumbers, write_bytes};
 use crate::described::encoding::key_text;
@@ -60,7 +60,7 @@ pub fn remove_keys(point: &Point, keys: WrittenKeys) -> Result<(), DriveError> {
     }
     let control = Control::new(head_start::clock(point));
     let origin = Origin::Fresh(keys.run);
-    let mut cluster = SystemCluster::new(point, &control, Network::default(), TrialFindings::default(), origin, false)
+    let mut cluster = SystemCluster::new(point, &control, Network::default(), TrialFindings::default(), origin, None)
         .map_err(failed)?;
     let service = Arc::get_mut(&mut cluster.service).expect("no thread has started");
     service.key_numbers = Some(Mutex::new(KeyNumbers::new(keys.count)));
@@ -78,7 +78,7 @@ impl SystemCluster {
             return Ok(());
         }
         let mut removed = self.upkeep_after_load().and_then(|mut upkeep| upkeep.remove(has_keys, has_root));
-        if removed.is_ok() && has_keys && may_hide_a_leader(&service) {
+        if removed.is_ok() && has_keys && service.may_hide_a_leader() {
             removed = self.remove_keys_behind_balancer();
         }
         removed.map_err(|error| {
@@ -87,6 +87,16 @@ impl SystemCluster {
             command.iter().for_each(|command| note_with_command("note: this removes the keys that are left:", command));
             io::Error::other(format!("the keys {keys} could not be removed: {error}"))
         })
+    }
+
+    /// Waits until the cluster can take deletions. A driver may send them to a deposed leader, which would lose them.
+    fn upkeep_after_load(&mut self) -> io::Result<Upkeep<'_>> {
+        // A driver that has ended must still remove the keys.
+        self.start_drivers(&mut || true)?;
+        match self.await_single_leader()? {
+            Some(doubt) if self.drivers.is_some() => Err(io::Error::other(doubt)),
+            _ => Ok(self.patient_upkeep()),
+        }
     }
 
     /// Removes the keys again over new connections, since the old ones may lead to a deposed leader, whose deletions are lost.
@@ -104,15 +114,6 @@ impl SystemCluster {
         }
         Ok(())
     }
-}
-
-/// Returns true for a drill whose endpoints may all be load balancers. The built-in systems acknowledge no deletion that a new leader
-/// lacks.
-fn may_hide_a_leader(service: &Service) -> bool {
-    let board = service.board.lock();
-    let members = &board.members;
-    let may_be_balanced = members.len() == 1 || members.iter().all(|member| member.status.leads || member.is_shared);
-    !board.is_routed && service.point.observes_faults() && service.point.has_own_wire() && may_be_balanced
 }
 
 /// Prints the command that removes all keys that a point may write, since a killed run cannot do that.

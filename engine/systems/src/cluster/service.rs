@@ -7,6 +7,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
+use bytes::Bytes;
 use parking_lot::{Condvar, Mutex};
 use quorumbench_config::spec::{Point, ReadsMode, size_text};
 use quorumbench_harness::cluster::reports::control::Control;
@@ -24,8 +25,10 @@ use crate::adapter::connection::MemberConnection;
 use crate::adapter::growth::{KeyLayout, KeyNumbers, UNWRITTEN_KEY};
 use crate::adapter::pool::{NewSession, PoolSize};
 use crate::adapter::topology::Directory;
+use crate::adapter::values::value_with;
 use crate::adapter::{MemberStatus, SystemReply, SystemRequest, SystemSession, SystemSettings};
 use crate::described::database::{Database, ReadPreference};
+use crate::described::encoding::sample_value;
 use crate::info::SystemInfo;
 
 /// A running system. A thread for each member [polls](Self::poll) its status.
@@ -63,6 +66,10 @@ pub(super) struct Service {
     pub(super) first_versions: Mutex<FxHashMap<u64, u64>>,
     /// The operations of clients that have ended, if the run is checked or has watchers.
     pub(super) history: Mutex<Vec<RecordedOperation>>,
+    /// The first values that were read although the load writes none like them, each with its hash.
+    pub(super) foreign_values: Mutex<Vec<(u64, Bytes)>>,
+    /// The number of values that the conductor has written.
+    own_values: AtomicU64,
     /// The counts of clients that have ended.
     pub(super) counts: Mutex<RequestCounts>,
     /// The error of the last command in the window that failed for good; in a running cluster, of the last that was sent again.
@@ -113,6 +120,8 @@ impl Service {
             inserted_until: AtomicU64::new(0),
             first_versions: Mutex::default(),
             history: Mutex::default(),
+            foreign_values: Mutex::default(),
+            own_values: AtomicU64::new(0),
             counts: Mutex::default(),
             last_error: Mutex::default(),
             by_member: Mutex::default(),
@@ -124,24 +133,29 @@ impl Service {
     }
 
     pub(super) fn connect(&self, member: usize) -> io::Result<MemberConnection> {
-        self.open(member, self.pool())
+        self.open(self.settings_for(member), self.pool())
+    }
+
+    /// Connects for the conductor's own requests, to which the load's settings for reads do not apply.
+    pub(super) fn connect_for_upkeep(&self, member: usize) -> io::Result<MemberConnection> {
+        let settings = SystemSettings { is_for_upkeep: true, reads_at_followers: false, ..self.settings_for(member) };
+        self.open(settings, self.pool())
     }
 
     /// Connects a client for its commands. Its share of a pool opens before the load, and on demand after a fault.
     pub(super) fn connect_client(&self, member: usize, client: NodeId) -> io::Result<MemberConnection> {
         let clients = self.point.load.clients;
-        // Each connection to a database is a thread or a process there, which a follower without commands is spared.
-        let is_spared = self.database().is_some() && !self.reads_at_followers() && self.entry().0 != Some(member);
+        let is_spared = self.info.needs_leader && !self.reads_at_followers() && self.entry().0 != Some(member);
         let share = |all: PoolSize| PoolSize {
             connections: (all.connections + client.0 as usize % clients) / clients,
             opens_at_once: self.control.window().is_none() && !is_spared,
             ..all
         };
-        self.open(member, self.pool().map(share))
+        self.open(self.settings_for(member), self.pool().map(share))
     }
 
-    fn open(&self, member: usize, pool: Option<PoolSize>) -> io::Result<MemberConnection> {
-        let (adapter, settings) = (self.info.adapter, self.settings_for(member));
+    fn open(&self, settings: SystemSettings, pool: Option<PoolSize>) -> io::Result<MemberConnection> {
+        let (adapter, member) = (self.info.adapter, settings.member);
         match pool {
             Some(size) if self.board.lock().is_routed => {
                 let new_sessions = move |address: &MemberAddress, is_asking| -> NewSession {
@@ -229,6 +243,25 @@ impl Service {
         }
     }
 
+    /// Returns an operation as a read of this value, and keeps a value that the check could not quote otherwise.
+    pub(super) fn read_of(&self, value: Option<&Bytes>, operation: RecordedOperation) -> RecordedOperation {
+        let read = RecordedOperation { is_write: false, ..operation }.with_value(value.map(|value| &value[..]));
+        if let Some((hash, value)) = read.value.zip(value)
+            && *value != value_with(read.value_head, value.len())
+        {
+            let mut values = self.foreign_values.lock();
+            if values.len() < MAX_FOREIGN_VALUES && values.iter().all(|(other, _)| *other != hash) {
+                values.push((hash, value.clone()));
+            }
+        }
+        read
+    }
+
+    /// Returns a value that no key has yet. A store may acknowledge a write at once if that changes nothing.
+    pub(super) fn new_value(&self) -> Vec<u8> {
+        sample_value(self.own_values.fetch_add(1, Ordering::Relaxed) + 1)
+    }
+
     /// Returns the number of keys that the run must remove one by one.
     pub(super) fn written_keys(&self) -> u64 {
         self.key_numbers.as_ref().map_or(0, |numbers| numbers.lock().end())
@@ -244,12 +277,22 @@ impl Service {
         let mut board = self.board.lock();
         let entry = match board.leader {
             _ if board.is_routed => Some(0),
-            // A follower of a database forwards nothing, and would serve old values. A single address may be a load balancer.
-            None if self.database().is_some() && self.addresses.len() > 1 => None,
+            // A single address may be a load balancer.
+            None if self.info.needs_leader && self.addresses.len() > 1 => None,
             None if self.is_attached => board.forwarder(self.control.clock().now()),
             leader => leader,
         };
         (entry, board.changes)
+    }
+
+    /// Returns true for a drill whose endpoints may all be load balancers. The built-in systems acknowledge nothing that a new leader
+    /// lacks.
+    pub(super) fn may_hide_a_leader(&self) -> bool {
+        let board = self.board.lock();
+        let members = &board.members;
+        let may_be_balanced =
+            members.len() == 1 || members.iter().all(|member| member.status.leads || member.is_shared);
+        !board.is_routed && self.point.observes_faults() && self.point.has_own_wire() && may_be_balanced
     }
 
     /// Returns whether the run has injected a fault, or cannot know of the faults because the cluster is a user's own.
@@ -360,7 +403,7 @@ impl Service {
     /// Returns whether the last status of an endpoint was that of a member which takes no commands.
     fn is_of_no_use(&self, member: usize) -> bool {
         let board = self.board.lock();
-        let needs_leader = self.database().is_some() && self.addresses.len() == 1;
+        let needs_leader = self.info.needs_leader && self.addresses.len() == 1;
         let status = &board.members[member].status;
         !board.is_routed && (!status.serves || needs_leader && !status.leads)
     }
@@ -498,3 +541,4 @@ const HURRY_QUEUE_SHARE: f64 = 0.5;
 pub(super) const STATUS_PATIENCE: Duration = Duration::from_secs(5);
 const RESOLVE_PAUSE: Duration = Duration::from_millis(250);
 const MAX_RECORDED_BYTES: u64 = 512 << 20;
+const MAX_FOREIGN_VALUES: usize = 256;

@@ -1,12 +1,12 @@
 //! The trial of a started system: before it is measured, a cluster of its own shows how long it needs to warm up, and whether faults
-//! reach it. That of a described system also shows whether it stores, replicates, syncs and reads as a replicated store must.
+//! reach it. It also shows whether the system syncs, and whether a described one stores, replicates and reads as it must.
 //!
 //! Each cluster size, durability, read mode and value of the system's settings has its own trial, and so has each build
-//! of a gate. The trial of a described system has these steps:
+//! of a gate. These are its steps, of which only a described system has the first two:
 //!
 //! 1. Write a key, read it back, and read an absent key.
 //! 2. Pause enough followers for 300 ms that the leader has no majority, and send it a read and many writes.
-//! 3. If the durability is `fsync`, hold the syncs of all members for 300 ms, and send many writes.
+//! 3. If the durability is `fsync`, or a disk is to be slow, hold the syncs of all members for 300 ms, and send many writes.
 //! 4. Warm the cluster up.
 //! 5. Kill a member, and check that its port closes.
 
@@ -17,7 +17,7 @@ use std::rc::Rc;
 use std::thread;
 use std::time::{Duration, Instant};
 
-use quorumbench_config::spec::{Durability, Point, ReadsMode, Run};
+use quorumbench_config::spec::{Point, ReadsMode, Run};
 use quorumbench_config::text::console::note;
 use quorumbench_config::text::json_text;
 use quorumbench_harness::cluster::real::endpoint::fresh_run;
@@ -26,6 +26,7 @@ use quorumbench_harness::cluster::reports::control::Control;
 use quorumbench_harness::cluster::reports::system::TrialFindings;
 use quorumbench_machines::packets::Network;
 use quorumbench_machines::process::error::DriveError;
+use quorumbench_machines::process::syncs::{BlindSpot, SyncFilter};
 
 use super::service::SCRATCH_KEYS;
 use super::warm_up::Goal;
@@ -90,7 +91,8 @@ pub(super) fn findings(
     goes_on: &mut dyn FnMut() -> bool,
 ) -> Result<TrialFindings, DriveError> {
     if needs_trial(point) {
-        let outcome = try_cluster(point, run, false, claims_sync(point), goes_on).map_err(|error| error.to_string());
+        let filter = point.tests_syncs().then_some(SyncFilter::Syncs);
+        let outcome = try_cluster(point, run, false, filter, goes_on).map_err(|error| error.to_string());
         if !goes_on() {
             return Err(DriveError::Interrupted);
         }
@@ -119,10 +121,6 @@ fn tell(point: &Point, findings: &TrialFindings) {
     }
 }
 
-fn claims_sync(point: &Point) -> bool {
-    Description::of(point).is_some() && point.storage.durability == Durability::Fsync
-}
-
 /// Names a system with those of its description's settings that differ from their defaults.
 fn with_settings(point: &Point, description: &Description) -> String {
     let axes = point.axes();
@@ -139,24 +137,32 @@ fn try_cluster(
     point: &Point,
     run: Run,
     needs_free_ports: bool,
-    filters_syncs: bool,
+    filter: Option<SyncFilter>,
     goes_on: &mut dyn FnMut() -> bool,
 ) -> io::Result<TrialFindings> {
-    let control = Control::new(head_start::clock(point));
     let findings = TrialFindings { needs_free_ports, ..TrialFindings::default() };
     // Emulated links would delay a reply as much as a missing quorum does.
-    let mut cluster =
-        SystemCluster::new(point, &control, Network::default(), findings, Origin::Fresh(fresh_run()), filters_syncs)?;
+    let new_cluster = |filter| {
+        let control = Control::new(head_start::clock(point));
+        SystemCluster::new(point, &control, Network::default(), findings, Origin::Fresh(fresh_run()), filter)
+    };
+    let mut cluster = new_cluster(filter)?;
     match Trial::new(&mut cluster, goes_on).run(run) {
         // Reserved ports are safe from other programs, but only a server that sets SO_REUSEADDR can listen on them.
         Err(error) if error.kind() == ErrorKind::AddrInUse && !needs_free_ports => {
             drop(cluster);
-            try_cluster(point, run, true, filters_syncs, goes_on)
+            try_cluster(point, run, true, filter, goes_on)
         }
-        // The filter keeps a program such as `sudo` from gaining privileges.
-        Err(error) if error.kind() == ErrorKind::Unsupported && filters_syncs => {
+        // The filter keeps a program such as `sudo` from gaining privileges, and lets a signal interrupt a sync.
+        Err(error) if error.kind() == ErrorKind::Unsupported && filter.is_some() => {
             drop(cluster);
-            try_cluster(point, run, needs_free_ports, false, goes_on)
+            try_cluster(point, run, needs_free_ports, None, goes_on)
+        }
+        // Many programs have a ring that they never sync through, as libuv has one for epoll. Those also run without it.
+        Ok(findings) if findings.missed_log == Some(BlindSpot::IoUring) => {
+            drop(cluster);
+            let mut cluster = new_cluster(Some(SyncFilter::WithoutIoUring))?;
+            Ok(Trial { cluster: &mut cluster, goes_on, findings }.repeat_test_of_sync().unwrap_or(findings))
         }
         Err(error) if goes_on() => Err(cluster.with_logs(error)),
         outcome => outcome,
@@ -199,7 +205,7 @@ impl<'a> Trial<'a> {
                 self.test_reads_at_followers()?;
             }
         }
-        if claims_sync(&self.cluster.service.point) {
+        if self.cluster.service.point.tests_syncs() {
             self.test_sync()?;
         }
         self.findings.warm_up = self.cluster.warm_up(Goal::of_trial(run), self.goes_on)?;

@@ -10,10 +10,9 @@ use bytes::BytesMut;
 use quorumbench_config::spec::ReadsMode;
 use quorumbench_config::text::console::note;
 use quorumbench_config::text::thousands;
-use quorumbench_harness::cluster::reports::system::{RecordedOperation, hash_of};
+use quorumbench_harness::cluster::reports::system::RecordedOperation;
 use quorumbench_machines::packets::Network;
 use quorumbench_node::load::preload::Preload;
-use rustc_hash::{FxHashMap, FxHashSet};
 
 use super::service::{SCRATCH_KEYS, Service};
 use crate::adapter::connection::MemberConnection;
@@ -28,7 +27,12 @@ pub(super) struct Upkeep<'a> {
     /// Called every few milliseconds; its error ends the work.
     look: Box<dyn FnMut() -> io::Result<()> + 'a>,
     connection: Option<MemberConnection>,
+    /// The member that gets the requests in place of that one.
+    member: Option<usize>,
 }
+
+/// Makes a request of a key's path.
+type KeyRequest = fn(&str) -> SystemRequest<'_>;
 
 /// The chance that a key which is to be removed exists.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -40,7 +44,16 @@ pub(super) enum KeyPresence {
 
 impl<'a> Upkeep<'a> {
     pub(super) fn new(service: &'a Service, network: &'a Network, look: impl FnMut() -> io::Result<()> + 'a) -> Self {
-        Self { service, network, look: Box::new(look), connection: None }
+        Self { service, network, look: Box::new(look), connection: None, member: None }
+    }
+
+    /// Sends the requests to this member, whichever leads.
+    pub(super) fn at(self, member: usize) -> Self {
+        Self { member: Some(member), ..self }
+    }
+
+    fn entry(&self) -> Option<usize> {
+        self.member.or_else(|| self.service.entry().0)
     }
 
     /// Creates the parent of the keys of all runs, if the system needs it. Returns whether this run has created it.
@@ -156,46 +169,43 @@ impl<'a> Upkeep<'a> {
         Ok(())
     }
 
-    /// Reads each key that the history has written. A read that seems to show a lost write is repeated a second later. If the
-    /// write has appeared by then, the first read was stale, and joins the history.
-    pub(super) fn read_back(&mut self, history: &mut Vec<RecordedOperation>) -> io::Result<Vec<RecordedOperation>> {
-        let mut keys: Vec<u64> = history.iter().filter(|each| each.is_write).map(|each| each.key).collect();
-        keys.sort_unstable();
-        keys.dedup();
-        let mut reads = self.read(keys)?;
-        let outdated = outdated(history, &reads);
-        if outdated.is_empty() {
-            return Ok(reads);
-        }
-        thread::sleep(REREAD_PAUSE);
-        let rereads = self.read(outdated.iter().map(|&index| reads[index].key).collect())?;
-        for (index, reread) in outdated.into_iter().zip(rereads) {
-            if reread.value != reads[index].value {
-                history.push(std::mem::replace(&mut reads[index], reread));
+    /// Reads these keys for the check.
+    pub(super) fn read(&mut self, keys: &[u64], request: KeyRequest) -> io::Result<Vec<RecordedOperation>> {
+        let mut reads = Vec::with_capacity(keys.len());
+        for keys in keys.chunks(self.at_once()) {
+            let paths: Vec<String> = keys.iter().map(|&key| self.service.layout.path(key)).collect();
+            let (operation, replies) = self.record(&paths.iter().map(|path| request(path)).collect::<Vec<_>>())?;
+            for (&key, reply) in keys.iter().zip(replies) {
+                let value = if let SystemReply::Value(value) = reply.split().0 { value } else { None };
+                reads.push(self.service.read_of(value.as_ref(), RecordedOperation { key, ..operation }));
             }
         }
         Ok(reads)
     }
 
-    fn read(&mut self, keys: Vec<u64>) -> io::Result<Vec<RecordedOperation>> {
+    /// Writes a new value to each of these keys, which do not exist yet, for the check.
+    pub(super) fn insert(&mut self, keys: Vec<u64>) -> io::Result<Vec<RecordedOperation>> {
+        if self.service.info.needs_keys {
+            self.for_keys(keys.iter().copied(), MAX_OPEN, |key| SystemRequest::Create(key))?;
+        }
+        let writes: Vec<_> =
+            keys.iter().map(|&key| (self.service.layout.path(key), self.service.new_value())).collect();
+        let (operation, _) =
+            self.record(&writes.iter().map(|(path, value)| SystemRequest::Put(path, value)).collect::<Vec<_>>())?;
+        let write = |(key, (_, value)): (u64, (String, Vec<u8>))| {
+            RecordedOperation { key, is_write: true, ..operation }.with_value(Some(&value))
+        };
+        Ok(keys.into_iter().zip(writes).map(write).collect())
+    }
+
+    /// Sends requests until each has succeeded. Returns what their operations have in common, and their replies.
+    fn record(&mut self, requests: &[SystemRequest<'_>]) -> io::Result<(RecordedOperation, Vec<SystemReply>)> {
         let clock = self.service.control.clock();
         let sent_ns = clock.now().0;
-        let replies = self.for_keys(keys.iter().copied(), self.at_once(), |key| SystemRequest::Get(key))?;
-        let (client, answered_ns) = (self.service.point.nodes() as u32, Some(clock.now().0));
-        let member = self.service.entry().0.unwrap_or_default() as u32;
-        let read = |(key, value)| RecordedOperation {
-            key,
-            is_write: false,
-            value,
-            client,
-            member,
-            sent_ns,
-            waited_ns: 0,
-            answered_ns,
-            version: None,
-            expected: None,
-        };
-        Ok(keys.into_iter().zip(replies).map(read).collect())
+        let replies = self.ask(requests)?;
+        let (client, member) = (self.service.point.nodes() as u32, self.entry().unwrap_or_default() as u32);
+        let answered_ns = Some(clock.now().0);
+        Ok((RecordedOperation { client, member, sent_ns, answered_ns, ..RecordedOperation::default() }, replies))
     }
 
     /// Removes the keys of the run if it `has_keys`, and their parent if it `has_root`.
@@ -241,7 +251,7 @@ impl<'a> Upkeep<'a> {
             return self.for_keys(0..end, MAX_OPEN, |key| SystemRequest::Delete(key)).map(drop);
         }
         let values = self.for_keys(0..end, self.at_once(), |key| SystemRequest::Get(key))?;
-        let found = (0..end).zip(values).filter_map(|(key, value)| value.and(Some(key)));
+        let found = (0..end).zip(values).filter_map(|(key, is_found)| is_found.then_some(key));
         self.for_keys(found, MAX_OPEN, |key| SystemRequest::Delete(key)).map(drop)
     }
 
@@ -251,7 +261,7 @@ impl<'a> Upkeep<'a> {
         for _ in 0..NEW_CONNECTIONS {
             self.connection = None;
             let sample = (0..end).step_by(end as usize / SAMPLED_KEYS + 1);
-            if self.for_keys(sample, self.at_once(), |key| SystemRequest::Get(key))?.iter().any(Option::is_some) {
+            if self.for_keys(sample, self.at_once(), |key| SystemRequest::Get(key))?.contains(&true) {
                 self.remove_each_key(KeyPresence::Likely)?;
             }
         }
@@ -286,13 +296,13 @@ impl<'a> Upkeep<'a> {
         let _ = self.ask(&vec![write; info.memory.kept_writes.unwrap_or(0)]);
     }
 
-    /// Sends a request for each key, `at_once` at a time. Returns the hash of each value that was read.
+    /// Sends a request for each key, `at_once` at a time. Returns for each whether it has found a value.
     fn for_keys(
         &mut self,
         keys: impl Iterator<Item = u64>,
         at_once: usize,
-        request: fn(&str) -> SystemRequest<'_>,
-    ) -> io::Result<Vec<Option<u64>>> {
+        request: KeyRequest,
+    ) -> io::Result<Vec<bool>> {
         let mut keys = keys.peekable();
         let mut values = Vec::new();
         while keys.peek().is_some() {
@@ -303,15 +313,15 @@ impl<'a> Upkeep<'a> {
         Ok(values)
     }
 
-    /// Sends a request for each of these keys, and notes their versions. Returns the hash of each value that was read.
-    fn ask_for(&mut self, keys: &[u64], requests: &[SystemRequest<'_>]) -> io::Result<Vec<Option<u64>>> {
+    /// Sends a request for each of these keys, and notes their versions. Returns for each whether it has found a value.
+    fn ask_for(&mut self, keys: &[u64], requests: &[SystemRequest<'_>]) -> io::Result<Vec<bool>> {
         let mut values = Vec::new();
         for (&key, (reply, version)) in keys.iter().zip(self.ask(requests)?.into_iter().map(SystemReply::split)) {
             self.service
                 .first_versions
                 .lock()
                 .extend(version.filter(|_| self.service.point.swaps()).map(|it| (key, it)));
-            values.push(if let SystemReply::Value(value) = reply { value.as_deref().map(hash_of) } else { None });
+            values.push(matches!(reply, SystemReply::Value(Some(_))));
         }
         Ok(values)
     }
@@ -329,7 +339,7 @@ impl<'a> Upkeep<'a> {
         let mut replies = vec![None; requests.len()];
         let (mut succeeded, mut succeeded_at) = (0, Instant::now());
         loop {
-            let entry = self.service.entry().0;
+            let entry = self.entry();
             let asked = match entry {
                 Some(entry) => self.ask_member(entry, requests, &mut replies),
                 None => Err(io::Error::other("no member is the leader")),
@@ -367,7 +377,7 @@ impl<'a> Upkeep<'a> {
         let max_silence = service.lost_after.get().copied().unwrap_or(PATIENCE / 2);
         // A pool also dials while it is asked.
         let (connection, error) = network.at(service.node_beside(member), || {
-            let mut connection = kept.map_or_else(|| service.connect(member), Ok)?;
+            let mut connection = kept.map_or_else(|| service.connect_for_upkeep(member), Ok)?;
             let began = Instant::now();
             connection.wait_until(&|it| it.is_ready(), &mut || began.elapsed() > PATIENCE / 2 || look().is_err())?;
             let mut open = 0;
@@ -405,15 +415,8 @@ pub(super) fn first_writes(preload: &Preload, history: &[RecordedOperation]) -> 
     let write = |key| {
         bytes.clear();
         write_first_value(preload, key, &mut bytes);
-        let value = Some(hash_of(&bytes));
-        RecordedOperation {
-            key,
-            is_write: true,
-            value,
-            sent_ns: 1,
-            answered_ns: Some(1),
-            ..RecordedOperation::default()
-        }
+        RecordedOperation { key, is_write: true, sent_ns: 1, answered_ns: Some(1), ..RecordedOperation::default() }
+            .with_value(Some(&bytes))
     };
     keys.into_iter().map(write).collect()
 }
@@ -422,21 +425,6 @@ pub(super) fn first_writes(preload: &Preload, history: &[RecordedOperation]) -> 
 fn write_first_value(preload: &Preload, key: u64, buffer: &mut BytesMut) {
     preload.command(key).write_value(buffer);
     fill_with_letters(buffer);
-}
-
-/// Returns the indices of the last reads whose value was overwritten for certain.
-fn outdated(history: &[RecordedOperation], last_reads: &[RecordedOperation]) -> Vec<usize> {
-    let writes = || history.iter().filter(|each| each.is_write);
-    let mut last_sent_ns = FxHashMap::<u64, u64>::default();
-    for write in writes().filter(|write| write.answered_ns.is_some()) {
-        let last = last_sent_ns.entry(write.key).or_default();
-        *last = write.sent_ns.max(*last);
-    }
-    let may_be_last = |write: &&RecordedOperation| write.answered_ns.is_none_or(|ns| ns >= last_sent_ns[&write.key]);
-    let current: FxHashSet<_> = writes().filter(may_be_last).map(|write| (write.key, write.value)).collect();
-    let is_outdated =
-        |read: &RecordedOperation| last_sent_ns.contains_key(&read.key) && !current.contains(&(read.key, read.value));
-    (0..last_reads.len()).filter(|&index| is_outdated(&last_reads[index])).collect()
 }
 
 /// Limits of the requests that are open at once, and of their values.
@@ -450,7 +438,6 @@ const MAX_QUICK_REMOVAL: u64 = 10_000;
 const NEW_CONNECTIONS: usize = 5;
 const SAMPLED_KEYS: usize = 16;
 const PATIENCE: Duration = Duration::from_secs(30);
-const REREAD_PAUSE: Duration = Duration::from_secs(1);
-const MAX_FOLLOWER_LAG: Duration = Duration::from_secs(10);
+pub(super) const MAX_FOLLOWER_LAG: Duration = Duration::from_secs(10);
 const MIN_PAUSE: Duration = Duration::from_millis(20);
 const MAX_PAUSE: Duration = Duration::from_millis(500);

@@ -33,7 +33,7 @@ fn without_root(path: &str) -> &str {
 
 /// Appends a value of the same length. The load's values have a binary version, and then only letters; the version's
 /// hexadecimal digits take the place of itself and as many letters.
-pub(super) fn put_value(output: &mut BytesMut, value: &[u8]) {
+pub(crate) fn put_value(output: &mut BytesMut, value: &[u8]) {
     let mut digits = [[0; 2]; VERSION_BYTES];
     for (pair, byte) in digits.iter_mut().zip(value) {
         *pair = [HEX_DIGITS[usize::from(byte >> 4)], HEX_DIGITS[usize::from(byte & 0xf)]];

@@ -96,7 +96,13 @@ fn info(description: &'static Description, lender: Option<ProtocolName>) -> Prot
     };
     let of_wire = description.database().map_or(of_others, Database::facts);
     let facts = SystemFacts { described: Some(description.facts()), ..of_wire };
-    let mut system = SystemInfo { facts, description: Some(description), ..SystemInfo::new(description) };
+    let mut system = SystemInfo {
+        facts,
+        needs_leader: description.database().is_some(),
+        has_own_state_reads: description.database().is_some() || lender.is_some(),
+        description: Some(description),
+        ..SystemInfo::new(description)
+    };
     if let Some(SystemInfo { needs_keys, stale_reads, removal, .. }) = lender.and_then(SystemInfo::of) {
         system = SystemInfo { needs_keys, stale_reads, removal, ..system };
     }

@@ -12,13 +12,9 @@ pub(super) const WARNING_KINDS: &[WarningKind] = &[
         "acknowledge a write only once a majority has it")
         .marks(Failing, "acknowledged writes before replicating them").told("Unreplicated: ").breaks_safety()
         .raised_by(unreplicated),
-    warning("unsynced", "a described system with the durability fsync acknowledged a write while the syncs of all its members were held",
-        "acknowledge a write only once it is synced, or set `durability` to \"page-cache\" in the description")
-        .marks(Failing, "acknowledged writes before syncing them").told("Unsynced: ").breaks_safety()
-        .raised_by(unsynced),
     warning("local_reads", "a described system served a read while a majority of its members was paused, so it has a lease, or its reads may be stale",
         "ask for consistent reads in the description, or run with --check and a paused leader")
-        .raised_by(local_reads),
+        .told("Local reads: ").raised_by(local_reads),
     warning("serial_server", "a described system handles the requests of a connection one after another, which limits its throughput",
         "handle each line concurrently, and reply in any order")
         .told("Serial server: ").understates("the server handles a connection's requests one after another")
@@ -33,16 +29,6 @@ fn unreplicated(repetition: &Repetition<'_>) -> Option<String> {
     report.trial.is_unreplicated.then(|| {
         format!(
             "{system} acknowledged a write while a majority of its members was paused, so a failover can lose \
-             acknowledged writes"
-        )
-    })
-}
-
-fn unsynced(repetition: &Repetition<'_>) -> Option<String> {
-    let (system, report) = described(repetition)?;
-    report.trial.is_unsynced.then(|| {
-        format!(
-            "{system} acknowledged a write while the syncs of all its members were held, so a power failure can lose \
              acknowledged writes"
         )
     })

@@ -74,6 +74,14 @@ fn a_slow_disk_that_delays_no_sync_says_so() {
 }
 
 #[test]
+fn a_slow_disk_that_reaches_only_a_side_file_meets_no_slo() {
+    let desk = desk(LINES, SLOW_DISK);
+    let said = run(&desk, &["--slo", "downtime<1m"], &["flaw=dsync.checkpoints"]);
+    assert!(said.code != Some(0) && said.out.contains("O_DSYNC"), "{said:?}");
+    assert!(has_warning(&whole(&desk.stored("points.jsonl")), "no_sync_delayed"), "{said:?}");
+}
+
+#[test]
 fn the_lost_writes_of_an_unsafe_setting_make_the_run_invalid_but_do_not_end_it() {
     let desk = desk(&claiming_sync(), super::KILL);
     let said = run(&desk, &["--check"], &["flaw=forgets,syncs", "repetitions=2", "keys=uniform:1000", "reads=0"]);
@@ -82,6 +90,20 @@ fn the_lost_writes_of_an_unsafe_setting_make_the_run_invalid_but_do_not_end_it()
     for line in lines {
         assert_eq!(number(&line, "/faults/0/lost") > 0.0, line["axes"]["mock_flaw"] == "forgets", "{line}");
     }
+}
+
+#[test]
+#[ignore = "long"]
+fn a_built_in_system_that_skips_its_syncs_is_unsynced() {
+    if !are_installed() {
+        return;
+    }
+    let desk = Desk::new(
+        "name = 'x'\ncluster = { protocol = 'etcd', replicas = 1 }\netcd.args = '--unsafe-no-fsync'\nload.rate = 50
+        run = { warmup = '10ms', duration = '3m', until_answered = 20, repetitions = 1 }",
+    );
+    let said = desk.run(&["run", "x.toml", "--quiet"]);
+    assert!(has_warning(&whole(&desk.stored("points.jsonl")), "unsynced"), "{said:?}");
 }
 
 #[test]

@@ -8,7 +8,6 @@ use std::collections::HashMap;
 use std::fs::{self, File};
 use std::io::{self, BufRead as _, BufReader, Read as _, Seek as _, SeekFrom, Write as _};
 use std::net::{Shutdown, TcpListener, TcpStream};
-use std::os::fd::AsRawFd as _;
 use std::os::unix::fs::OpenOptionsExt as _;
 use std::process::{Child, Command};
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
@@ -20,6 +19,8 @@ static ARGUMENTS: LazyLock<Vec<String>> = LazyLock::new(|| env::args().skip(1).c
 static STARTED_AT: LazyLock<Instant> = LazyLock::new(Instant::now);
 /// The time of this member's election, with its term.
 static ELECTED: OnceLock<(Instant, u64)> = OnceLock::new();
+/// The entries that the log had when this member was restarted.
+static RESTARTED_AFTER: OnceLock<usize> = OnceLock::new();
 static STATE: LazyLock<Mutex<State>> = LazyLock::new(Mutex::default);
 /// The last round that a request needs, and the last that each follower has echoed.
 static ROUNDS: Mutex<(u64, Vec<u64>)> = Mutex::new((0, Vec::new()));
@@ -47,7 +48,26 @@ fn main() -> io::Result<()> {
         Err(_) if has("supervised") => return in_own_session("server")?.wait().map(drop),
         _ => {}
     }
+    if has("timer") {
+        kernel::start_timer();
+    }
+    if has("ring") {
+        kernel::open_ring();
+    }
+    if has("checkpoints") {
+        thread::spawn(|| -> io::Result<()> {
+            loop {
+                File::create("checkpoint")?.sync_all()?;
+                thread::sleep(Duration::from_millis(50));
+            }
+        });
+    }
+    let alive = has("amnesia").then(forget_if_alone).transpose()?;
     if wire != "driver" {
+        if fs::exists("started")? {
+            RESTARTED_AFTER.get_or_init(|| fs::read_to_string(shared("log")).unwrap_or_default().lines().count());
+        }
+        File::create("started")?;
         if has("workers") {
             in_own_session("worker")?;
         } else {
@@ -63,7 +83,16 @@ fn main() -> io::Result<()> {
             }
         });
     }
-    serve(&TcpListener::bind(client)?, wire.starts_with("http"))
+    serve(&TcpListener::bind(client)?, wire.starts_with("http")).map(|()| drop(alive))
+}
+
+/// Empties the log unless another member runs, as a store does that never reads its own. Returns the lock that shows this one runs.
+fn forget_if_alone() -> io::Result<File> {
+    let alive = File::create(shared("alive"))?;
+    if alive.try_lock().is_ok() {
+        File::create(shared("log"))?;
+    }
+    alive.lock_shared().map(|()| alive)
 }
 
 fn has(switch: &str) -> bool {
@@ -132,7 +161,8 @@ fn recover() {
             let old = state.values.get(key).cloned().unwrap_or_default();
             state.stale.entry(key.into()).or_insert(old);
         }
-        if !(is_recent && has("forgets")) {
+        let is_missed = RESTARTED_AFTER.get().is_some_and(|&end| (end.saturating_sub(20)..end).contains(&index));
+        if !(is_recent && has("forgets") || is_missed && has("hole")) {
             state.values.insert(key.into(), value.into());
         }
     }
@@ -204,6 +234,7 @@ fn handle(verb: &str, key: &str, value: &str) -> Option<String> {
     tally(&format!("{verb} {value}"));
     Some(match verb {
         "status" if has("no-leader") => "ok none 0 0 searching".into(),
+        "status" if has("never-steps-down") && RESTARTED_AFTER.get().is_some() => "ok leader 1 0".into(),
         "status" => {
             let role = if leads || has("all-lead") { "leader" } else { "follower" };
             format!("ok {role} {} {} 1.0", term(), state().applied)
@@ -228,6 +259,7 @@ fn put(key: &str, value: &str) -> Option<String> {
     HAS_HUNG.fetch_or(has("hangs") && value.len() > 128, Ordering::Relaxed);
     match () {
         () if HAS_HUNG.load(Ordering::Relaxed) => return None,
+        () if has("thrifty") && state().values.get(key).is_some_and(|old| old == value) => return Some("ok".into()),
         () if has("mute") && number.is_multiple_of(20) => return None,
         () if has("errors") && number.is_multiple_of(200) => return Some("unknown a bad block".into()),
         () if has("no-bucket") => return Some("unknown there is no such bucket".into()),
@@ -271,7 +303,9 @@ fn make_durable() {
         let flags = if has("dsync") { O_DSYNC } else { 0 };
         File::options().create(true).append(true).custom_flags(flags).open("wal").expect("a folder")
     });
-    if has("syncs") {
+    if has("timer") {
+        kernel::sync_unless_interrupted(&FILE);
+    } else if has("syncs") {
         // An empty file keeps the disk's speed out of the tests.
         FILE.sync_data().expect("a disk");
     } else if has("dsync") {
@@ -325,7 +359,7 @@ fn ask(member: &str, request: &str) -> Option<String> {
 
 fn serve(listener: &TcpListener, is_http: bool) -> io::Result<()> {
     if has("short-backlog") {
-        shorten_backlog(listener);
+        kernel::shorten_backlog(listener);
     }
     for stream in listener.incoming() {
         let stream = stream?;
@@ -343,12 +377,57 @@ fn serve(listener: &TcpListener, is_http: bool) -> io::Result<()> {
     Ok(())
 }
 
-#[expect(unsafe_code, reason = "the standard library cannot set a backlog")]
-fn shorten_backlog(listener: &TcpListener) {
+#[expect(unsafe_code, reason = "the standard library lacks these calls")]
+mod kernel {
+    use std::fs::File;
+    use std::net::TcpListener;
+    use std::os::fd::AsRawFd as _;
+
     unsafe extern "C" {
         safe fn listen(socket: i32, backlog: i32) -> i32;
+        safe fn fdatasync(file: i32) -> i32;
+        safe fn signal(number: i32, handler: extern "C" fn(i32)) -> usize;
+        safe fn siginterrupt(number: i32, interrupts: i32) -> i32;
+        safe fn ualarm(first_us: u32, every_us: u32) -> u32;
+        safe fn pthread_sigmask(how: i32, set: &[u64; 16], old: Option<&mut [u64; 16]>) -> i32;
+        fn syscall(number: i64, ...) -> i64;
     }
-    assert_eq!(listen(listener.as_raw_fd(), 5), 0);
+
+    pub(super) fn shorten_backlog(listener: &TcpListener) {
+        assert_eq!(listen(listener.as_raw_fd(), 5), 0);
+    }
+
+    /// Opens an `io_uring` if the kernel has those, and never uses it.
+    pub(super) fn open_ring() {
+        const IO_URING_SETUP: i64 = 425;
+        // SAFETY: the call writes 120 bytes of parameters.
+        unsafe { syscall(IO_URING_SETUP, 8_i64, [0_u64; 15].as_mut_ptr()) };
+    }
+
+    /// Raises a signal each millisecond, which only a thread that syncs takes, and which restarts no call.
+    pub(super) fn start_timer() {
+        extern "C" fn ignore(_: i32) {}
+        signal(SIGALRM, ignore);
+        siginterrupt(SIGALRM, 1);
+        block_timer(true);
+        ualarm(1000, 1000);
+    }
+
+    /// Ends the member if the sync fails, as a store must.
+    pub(super) fn sync_unless_interrupted(file: &File) {
+        block_timer(false);
+        if fdatasync(file.as_raw_fd()) != 0 {
+            std::process::exit(1);
+        }
+        block_timer(true);
+    }
+
+    fn block_timer(is_blocked: bool) {
+        let set = std::array::from_fn(|word| u64::from(word == 0) << (SIGALRM - 1));
+        pthread_sigmask((!is_blocked).into(), &set, None);
+    }
+
+    const SIGALRM: i32 = 14;
 }
 
 fn serve_lines(stream: TcpStream) -> io::Result<()> {

@@ -87,6 +87,44 @@ fn a_drill_removes_its_keys_from_a_leader_that_a_balancer_hides_from_its_driver(
 }
 
 #[test]
+fn the_check_does_not_read_from_a_deposed_leader_that_the_load_is_connected_to() {
+    let (desk, cluster) = (desk(NAME, ""), MockCluster::start(Flaw::None));
+    let child = start(&desk, &cluster, &cluster.members[2], &[]);
+    cluster.elect_unnoticed();
+    cluster.await_writes(30);
+    let (_, line) = stop(&desk, child, Signal::INT, 5);
+    assert!(number(&line, "/system/check/lost_writes") >= 29.0, "{line}");
+}
+
+#[test]
+fn the_advice_of_a_drill_can_be_followed() {
+    let (desk, cluster) = (desk(NAME, ""), MockCluster::start(Flaw::None));
+    let run = |set: &[&str]| {
+        let options = set_arguments(&[&["duration=300ms"], set].concat());
+        Said::from(command(&desk, &cluster.members.join(","), &options).output().expect("it runs"))
+    };
+    let said = run(&[]);
+    let words: Vec<&str> = said.out.split_whitespace().collect();
+    let advice: Vec<&str> = words.windows(2).filter(|pair| pair[0] == "--set").map(|pair| pair[1]).collect();
+    assert!(advice.contains(&"reads=0.5") && run(&advice).code == Some(0), "{said:?}");
+}
+
+#[test]
+fn a_closed_loop_for_the_max_throughput_is_checked_only_on_request() {
+    let (desk, cluster) = (desk(NAME, ""), MockCluster::start(Flaw::None));
+    let endpoints = format!("mock.endpoints={}", cluster.members.join(","));
+    let set = set_arguments(&[&endpoints, "warmup=0s", "duration=200ms", "outstanding=2", "repetitions=1"]);
+    let said = desk.run(&[&["run", "system-gate", "--system", "system/mock.toml", "--quiet"], &set[..]].concat());
+    assert!(said.code == Some(0) && whole(&desk.stored("points.jsonl"))["system"]["check"].is_null(), "{said:?}");
+}
+
+#[test]
+fn a_connection_string_in_place_of_a_config_is_not_echoed() {
+    let said = desk(NAME, "").run(&["run", "postgres://app:s3cret@127.0.0.1/app"]);
+    assert!(said.code == Some(2) && said.err.contains("QUORUMBENCH_URL") && !said.err.contains("s3cret"), "{said:?}");
+}
+
+#[test]
 fn each_disturbance_has_its_time_its_wait_and_its_own_lost_writes() {
     let (desk, cluster) = (desk(&http(STATUS), ""), MockCluster::start(Flaw::None));
     let child = start(&desk, &cluster, &cluster.members.join(","), &[]);

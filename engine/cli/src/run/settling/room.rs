@@ -11,12 +11,12 @@ use quorumbench_harness::runner::references::Instrument;
 use quorumbench_machines::host;
 
 use super::time::{closed_latency, shortened};
-use super::{Attempt, Goal, Settling, Unsettled, is_of_load};
+use super::{Attempt, Goal, Outcome, Settling, Unsettled, is_of_load};
 
 /// Measures a point, in full or as a probe.
 type Step<S, T> = fn(&mut S, Instrument) -> Result<Attempt<T>, RunError>;
 
-impl<T: AsRef<Measured>> Settling<'_, '_, T> {
+impl<T: Outcome> Settling<'_, '_, T> {
     /// Returns the attempt with the least room that gives the highest throughput.
     pub(super) fn grow_room(&mut self, mut attempt: Attempt<T>) -> Result<Attempt<T>, RunError> {
         if !attempt.instrument.point.is_virtual() {
@@ -45,11 +45,12 @@ impl<T: AsRef<Measured>> Settling<'_, '_, T> {
     /// Takes commands out of a closed loop in which they conflict, for as long as that raises throughput.
     fn shrink_load(&mut self, mut attempt: Attempt<T>, measure: Step<Self, T>) -> Result<Attempt<T>, RunError> {
         while !attempt.instrument.ample.contains(&Room::InFlight)
+            && !attempt.outcome.ends_run()
             && self.spent + attempt.cost <= self.goal.budget
             && let Some(point) = attempt.instrument.point.with_fewer_conflicts()
         {
             let smaller = measure(self, Instrument { point, ..attempt.instrument.clone() })?;
-            if throughput(&attempt) > 0.0 && !self.has_gained(&attempt, &smaller) {
+            if throughput(&attempt) > 0.0 && !self.has_gained(&attempt, &smaller) && !smaller.outcome.ends_run() {
                 break;
             }
             attempt = smaller;
@@ -58,17 +59,17 @@ impl<T: AsRef<Measured>> Settling<'_, '_, T> {
     }
 
     fn grow_room_by(&mut self, mut attempt: Attempt<T>, measure: Step<Self, T>) -> Result<Attempt<T>, RunError> {
-        while let Some((room, point)) = with_more_room(&attempt) {
+        while let Some((room, point)) = with_more_room(&attempt).filter(|_| !attempt.outcome.ends_run()) {
             if self.spent + attempt.cost > self.goal.budget {
                 self.lacks_room = true;
                 break;
             }
             let larger = match measure(self, Instrument { point, ..attempt.instrument.clone() }) {
                 Err(error) if is_of_load(&error) && attempt.instrument.point.cluster.protocol.is_system() => None,
-                larger => Some(larger?).filter(|larger| !has_failing_system(larger)),
+                larger => Some(larger?).filter(|larger| larger.outcome.ends_run() || !has_failing_system(larger)),
             };
             match larger {
-                Some(larger) if self.has_gained(&attempt, &larger) => {
+                Some(larger) if larger.outcome.ends_run() || self.has_gained(&attempt, &larger) => {
                     attempt = larger;
                     // Further clients or connections may have use for more commands in flight.
                     attempt.instrument.ample.retain(|&other| other == Room::Clients && room != Room::Clients);

@@ -148,6 +148,11 @@ impl Point {
         self.faults().iter().any(|fault| fault.kind.name() == FaultName::SlowDisk)
     }
 
+    /// Returns whether the trial of a system holds the syncs of its members.
+    pub fn tests_syncs(&self) -> bool {
+        self.storage.durability == Durability::Fsync || self.has_slow_disk()
+    }
+
     /// Returns whether Ctrl-C is the regular end of the point.
     pub fn lasts_until_stopped(&self) -> bool {
         self.get(&keys::UNTIL_STOPPED)

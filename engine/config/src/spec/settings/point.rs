@@ -26,6 +26,7 @@ use crate::spec::settings::protocol::ProtocolName;
 ///
 /// A point is sent to the processes of its nodes without its coordinates, which only results need.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[expect(clippy::struct_excessive_bools, reason = "independent properties")]
 pub struct Point {
     /// Protocol, nodes and transport.
     pub cluster: Cluster,
@@ -54,6 +55,9 @@ pub struct Point {
     /// The longest time by which the window may outlast `run.duration`, until the cluster has recovered from its faults.
     #[serde(skip)]
     pub max_overtime: Duration,
+    /// True if the check of a system goes on to the members that the run has restarted.
+    #[serde(skip)]
+    pub checks_recovery: bool,
     /// True if the values of a simulated store are stubs, and padding stands for the rest of their bytes.
     #[serde(default)]
     pub has_stub_values: bool,

@@ -1,4 +1,4 @@
-//! Linearizability checker: searches for an order of operations that explains every client's results.
+//! Linearizability checker: looks for an order of operations that explains every client's results.
 //!
 //! The object is a map of registers (put, get, delete), with every key absent at first. A history is linearizable (Herlihy &
 //! Wing, TOPLAS 1990) if every operation can be assigned one moment between its invocation and its return, so that each get
@@ -6,15 +6,17 @@
 //! moment after its invocation, or never; a `fail` operation never does.
 //!
 //! Linearizability is local: a history is linearizable if each key's is (Horn & Kroening, *Faster linearizability checking
-//! via P-compositionality*, FORTE 2015). Keys are therefore searched one by one, with Wing & Gong's algorithm (*Testing and
-//! verifying concurrent objects*, JPDC 1993) and Lowe's cache of visited states (*Testing for linearizability*, CCPE 2017).
-//! The module `search` describes both, and the shortcuts that a register allows. Before any search, the module `reads` looks
-//! in every key for reads that are plainly impossible: of a value that was not yet written, or that a newer one had
-//! replaced.
+//! via P-compositionality*, FORTE 2015). Each key takes as many of these steps as it needs:
 //!
-//! The search can be exponential in the number of operations that overlap on one key. [`Limits`] bounds it in steps and
-//! bytes, not in seconds, so a history has the same verdict on every machine. The limits apply to each key separately, so a
-//! hard key does not prevent the check of the others. With few clients per key, a search stays far below them.
+//! 1. The module `zones` finds an order in n log n steps. It always does so if there is one and each value is written once.
+//! 2. The module `reads` looks for a read that is plainly impossible: of a value that was not yet written, or that a newer one had
+//!    replaced.
+//! 3. The module `search` decides the rest, with Wing & Gong's algorithm (*Testing and verifying concurrent objects*, JPDC 1993) and
+//!    Lowe's cache of visited states (*Testing for linearizability*, CCPE 2017).
+//!
+//! The search has choices only among values that are written several times, and can be exponential in the number of those that
+//! overlap. [`Limits`] bounds it in steps and bytes, not in seconds, so a history has the same verdict on every machine. The limits
+//! apply to each search separately, so a hard key does not prevent the check of the others.
 //!
 //! ```
 //! use quorumbench_harness::check::{History, linearizability};
@@ -39,10 +41,13 @@ use super::history::{History, Operation, escape};
 mod prepare;
 mod reads;
 mod search;
+mod zones;
 
-use prepare::Register;
+use prepare::{KeyHistory, Part, Register};
 use reads::ImpossibleRead;
 use search::{Found, Search};
+use zones::Zone;
+pub use zones::{Access, have_order};
 
 /// Limits of the search of one key, which gives up beyond them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -54,8 +59,7 @@ pub struct Limits {
 }
 
 impl Default for Limits {
-    /// Allows about ten seconds and a quarter of a gigabyte. A hard but common case, ten thousand operations of 16 clients
-    /// on one key, takes a hundred thousand steps.
+    /// Allows about ten seconds and a quarter of a gigabyte.
     fn default() -> Self {
         Self { steps: 300_000_000, memory_bytes: 256 << 20 }
     }
@@ -169,44 +173,73 @@ pub fn check(history: &History) -> Verdict {
 pub fn check_within(history: &History, limits: Limits) -> LinearizabilityReport {
     let mut report =
         LinearizabilityReport { verdict: Verdict::Linearizable, states: 0, steps: 0, undecided: Vec::new() };
-    let keys = history.by_key();
-    let impossible = keys.iter().find_map(|(&key, operations)| Some((key, reads::impossible_read(operations)?)));
-    if let Some((key, ImpossibleRead { read, newest })) = impossible {
-        report.verdict = Verdict::Violation {
-            key: key.clone(),
-            before: newest.cloned().into_iter().collect(),
-            holds: newest.and_then(|write| write.value.clone()),
-            operations: vec![read.clone()],
-        };
-        return report;
+    let mut open = Vec::new();
+    for (key, operations) in history.by_key() {
+        let of_key = KeyHistory::new(&operations);
+        let zones = zones::of(&of_key.accesses);
+        if zones.as_ref().is_some_and(|zones| zones::conflict(zones.iter()).is_none()) {
+            continue;
+        }
+        if let Some(ImpossibleRead { read, newest }) = reads::impossible_read(&operations) {
+            report.verdict = Verdict::Violation {
+                key: key.clone(),
+                before: newest.cloned().into_iter().collect(),
+                holds: newest.and_then(|write| write.value.clone()),
+                operations: vec![read.clone()],
+            };
+            return report;
+        }
+        open.push((key, of_key, zones.expect("a read without a write is impossible")));
     }
-    for (key, operations) in keys {
-        let register = Register::new(&operations);
-        let mut search = Search::new(&register, limits);
-        let found = search.run();
-        report.states += search.states();
-        report.steps += search.steps();
-        match found {
-            Found::Order => {}
-            Found::GaveUp => {
-                report.verdict = Verdict::Unknown;
-                let (operations, steps) = (operations.len(), search.steps());
-                report.undecided.push(Undecided { key: key.clone(), operations, limits, steps });
-            }
-            Found::Stuck { before, blocked } => {
-                let those = |items: &[usize]| items.iter().map(|&item| register.operation(item).clone()).collect();
-                report.verdict = Verdict::Violation {
+    for (key, of_key, zones) in open {
+        let (verdict, steps) = report.decide(key, &of_key, &zones, limits);
+        match verdict {
+            Verdict::Linearizable => {}
+            Verdict::Unknown => {
+                report.verdict = verdict;
+                report.undecided.push(Undecided {
                     key: key.clone(),
-                    holds: register.held_after(&before),
-                    operations: those(&blocked),
-                    before: those(&before),
-                };
-                report.undecided.clear();
-                break;
+                    operations: of_key.operations.len(),
+                    limits,
+                    steps,
+                });
             }
+            Verdict::Violation { .. } => return LinearizabilityReport { verdict, undecided: Vec::new(), ..report },
         }
     }
     report
+}
+
+impl LinearizabilityReport {
+    /// Decides a key whose zones conflict. Returns the verdict, and the steps of the search that gave it.
+    fn decide(&mut self, key: &Bytes, of_key: &KeyHistory<'_>, zones: &[Zone], limits: Limits) -> (Verdict, u64) {
+        let mut search =
+            |part_of: &dyn Fn(&Zone) -> Part| self.search(key, &Register::new(of_key, zones, part_of), limits);
+        if let Some(pair) = zones::conflict(zones.iter().filter(|zone| zone.is_unique)) {
+            // Two values are enough to show the violation.
+            let is_blamed = |zone: &Zone| pair.iter().any(|blamed| blamed.of_value == zone.of_value);
+            return search(&|zone| if is_blamed(zone) { Part::Zones } else { Part::None });
+        }
+        search(&|zone| if zone.is_unique { Part::Zones } else { Part::Operations })
+    }
+
+    fn search(&mut self, key: &Bytes, register: &Register<'_>, limits: Limits) -> (Verdict, u64) {
+        let mut search = Search::new(register, limits);
+        let those = |items: &[usize]| items.iter().map(|&item| register.operation(item).clone()).collect();
+        let verdict = match search.run() {
+            Found::Order => Verdict::Linearizable,
+            Found::GaveUp => Verdict::Unknown,
+            Found::Stuck { before, blocked } => Verdict::Violation {
+                key: key.clone(),
+                holds: register.held_after(&before),
+                operations: those(&blocked),
+                before: those(&before),
+            },
+        };
+        self.states += search.states();
+        self.steps += search.steps();
+        (verdict, search.steps())
+    }
 }
 
 #[cfg(test)]

@@ -9,16 +9,20 @@
 //!
 //! - A get that can be next and reads the current value is linearized at once. It changes nothing, so any order that is
 //!   valid without it is also valid after it. The next choice is therefore always a write.
-//! - A write whose value no get read is linearized as soon as a write has to come. Whichever write comes next can follow it
-//!   immediately and overwrite it. There is no choice among such writes.
+//! - A write whose value no get is left to read is linearized as soon as a write has to come. Whichever write comes next can follow
+//!   it immediately and overwrite it. There is no choice among such writes.
 //! - A write that may not have taken effect is only chosen if a get reads it right away; otherwise the order is as valid
-//!   without it. Of several such writes of one value only the first is tried, since none of them is required.
+//!   without it.
+//! - Of several writes of one value, only the first to return is tried, since any other can take its later place.
+//! - If all gets of a value that are left can be next, and so can a write of it, no other write is tried.
+//! - The last write of a value must be followed by all gets of it that are left.
 //! - If the first return is that of a get, some write of its value must be among those that can be next.
 
+use std::cmp::Reverse;
 use std::collections::HashSet;
 
 use super::Limits;
-use super::prepare::{ABSENT, Register, RegisterEffect};
+use super::prepare::{ABSENT, Item, Register, RegisterEffect};
 
 /// Result of a search.
 #[derive(Debug)]
@@ -44,12 +48,26 @@ struct Entry {
 /// A chosen write, with the state to restore when the choice is taken back.
 #[derive(Debug)]
 struct Choice {
-    /// List entry of the chosen write.
-    entry: usize,
+    /// Writes that are still to be tried in its place.
+    untried: Vec<usize>,
     /// Number of items linearized before it.
     linearized: usize,
     /// Register's value before it.
     held: u32,
+}
+
+/// Numbers of the items of one value that are not linearized.
+#[derive(Clone, Copy, Debug, Default)]
+struct Left {
+    reads: u32,
+    writes: u32,
+}
+
+impl Left {
+    fn count_of(all: &mut [Self], item: Item) -> &mut u32 {
+        let left = &mut all[item.value as usize];
+        if item.kind == RegisterEffect::Read { &mut left.reads } else { &mut left.writes }
+    }
 }
 
 /// State of the search over one register.
@@ -64,6 +82,10 @@ pub(super) struct Search<'a> {
     order: Vec<usize>,
     held: u32,
     done: Done,
+    /// Items that are left, by value.
+    left: Vec<Left>,
+    /// False for two writes. Their search goes on to the get that shows a violation, since it needs no shortcut.
+    has_choices: bool,
     choices: Vec<Choice>,
     seen: HashSet<Box<[u64]>>,
     memory_bytes: usize,
@@ -92,8 +114,15 @@ impl<'a> Search<'a> {
             list.push(Entry { item, returns, previous: at - 1, next });
         }
         list[0].next = usize::from(!register.events.is_empty());
+        let mut left =
+            vec![Left::default(); register.items.iter().map(|item| item.value as usize + 1).max().unwrap_or(0)];
+        for &item in &register.items {
+            *Left::count_of(&mut left, item) += 1;
+        }
         Self {
             register,
+            has_choices: left.iter().map(|left| left.writes).sum::<u32>() > 2,
+            left,
             limits,
             list,
             entries,
@@ -122,7 +151,7 @@ impl<'a> Search<'a> {
         self.take_reads();
         self.take_silent_writes();
         self.remember();
-        let mut from = self.list[0].next;
+        let mut untried = self.candidates();
         loop {
             if self.done.required == self.register.required {
                 return Found::Order;
@@ -130,8 +159,9 @@ impl<'a> Search<'a> {
             if self.steps > self.limits.steps || self.memory_bytes > self.limits.memory_bytes {
                 return Found::GaveUp;
             }
-            if let Some(entry) = self.candidate(from) {
-                from = if self.choose(entry) { self.list[0].next } else { self.take_back() };
+            if let Some(item) = untried.pop() {
+                self.choices.push(Choice { untried, linearized: self.order.len(), held: self.held });
+                untried = if self.choose(item) { self.candidates() } else { self.take_back() };
                 continue;
             }
             self.note_stuck();
@@ -139,63 +169,62 @@ impl<'a> Search<'a> {
                 let (_, before, blocked) = std::mem::take(&mut self.stuck);
                 return Found::Stuck { before, blocked };
             }
-            from = self.take_back();
+            untried = self.take_back();
         }
     }
 
-    /// Returns the first write at or after entry `from` that can be next.
-    fn candidate(&mut self, mut from: usize) -> Option<usize> {
-        while !self.list[from].returns {
-            self.steps += 1;
-            let entry = self.list[from];
-            match self.register.items[entry.item].kind {
-                RegisterEffect::Write => return Some(from),
-                RegisterEffect::MaybeWrite if !self.is_repeated(from) => return Some(from),
-                _ => from = entry.next,
-            }
-        }
-        None
+    /// Lists the items that can be next.
+    fn next_items(&self) -> impl Iterator<Item = usize> {
+        let entries = std::iter::successors(Some(self.list[self.list[0].next]), |entry| Some(self.list[entry.next]));
+        entries.take_while(|entry| !entry.returns).map(|entry| entry.item)
     }
 
-    /// Returns whether an earlier entry is also a write that may not have taken effect, with the same value.
-    fn is_repeated(&mut self, entry: usize) -> bool {
-        let value = self.register.items[self.list[entry].item].value;
-        let mut at = self.list[0].next;
-        while at != entry {
-            self.steps += 1;
-            let earlier = self.register.items[self.list[at].item];
-            if earlier.kind == RegisterEffect::MaybeWrite && earlier.value == value {
-                return true;
+    /// Returns the writes that can be next, the most urgent last. A write that waits can serve more gets.
+    fn candidates(&mut self) -> Vec<usize> {
+        let items = &self.register.items;
+        let mut next: Vec<usize> = self.next_items().collect();
+        self.steps += next.len() as u64;
+        next.sort_unstable_by_key(|&item| {
+            (items[item].value, items[item].kind == RegisterEffect::Read, items[item].return_ns)
+        });
+        let mut writes = Vec::new();
+        for alike in next.chunk_by(|&a, &b| items[a].value == items[b].value) {
+            let (copies, reads) =
+                alike.split_at(alike.partition_point(|&item| items[item].kind != RegisterEffect::Read));
+            let Some(&write) = copies.first() else { continue };
+            if !reads.is_empty() && reads.len() == self.left[items[write].value as usize].reads as usize {
+                return vec![write];
             }
-            at = self.list[at].next;
+            if items[write].kind == RegisterEffect::Write || !reads.is_empty() {
+                let due_ns = reads.first().map_or(u64::MAX, |&read| items[read].return_ns).min(items[write].return_ns);
+                writes.push((Reverse(due_ns), write));
+            }
         }
-        false
+        writes.sort_unstable();
+        writes.into_iter().map(|(_, item)| item).collect()
     }
 
     /// Linearizes a write and everything that follows from it. Returns false if no valid order can follow, or if the state
     /// was visited before.
-    fn choose(&mut self, entry: usize) -> bool {
-        let item = self.list[entry].item;
-        self.choices.push(Choice { entry, linearized: self.order.len(), held: self.held });
+    fn choose(&mut self, item: usize) -> bool {
         self.linearize(item);
         self.held = self.register.items[item].value;
-        let reads = self.take_reads();
-        if reads == 0 && self.register.items[item].kind == RegisterEffect::MaybeWrite {
-            return false;
-        }
+        self.take_reads();
+        let Left { reads, writes } = self.left[self.held as usize];
         self.take_silent_writes();
-        if !self.can_go_on() {
+        if reads > 0 && writes == 0 && self.has_choices || !self.can_go_on() {
             self.note_stuck();
             return false;
         }
         self.remember()
     }
 
-    /// Takes the last choice back. Returns the entry at which to look for the next one.
-    fn take_back(&mut self) -> usize {
+    /// Takes the last choice back. Returns the writes that are still to be tried in its place.
+    fn take_back(&mut self) -> Vec<usize> {
         let choice = self.choices.pop().expect("each choice is undone at most once");
         for item in self.order.drain(choice.linearized..).rev() {
             self.done.set(item, false);
+            *Left::count_of(&mut self.left, self.register.items[item]) += 1;
             for entry in self.entries[item].into_iter().filter(|&entry| entry > 0) {
                 let Entry { previous, next, .. } = self.list[entry];
                 self.list[previous].next = entry;
@@ -203,7 +232,7 @@ impl<'a> Search<'a> {
             }
         }
         self.held = choice.held;
-        self.list[choice.entry].next
+        choice.untried
     }
 
     fn linearize(&mut self, item: usize) {
@@ -214,37 +243,38 @@ impl<'a> Search<'a> {
             self.list[next].previous = previous;
         }
         self.done.set(item, true);
+        *Left::count_of(&mut self.left, self.register.items[item]) -= 1;
         self.order.push(item);
     }
 
-    /// Linearizes all gets that can be next and read the current value. Returns their number.
-    fn take_reads(&mut self) -> usize {
+    /// Linearizes all gets that can be next and read the current value.
+    fn take_reads(&mut self) {
         let held = self.held;
-        self.take_all(|kind, value| kind == RegisterEffect::Read && value == held)
+        self.take_all(|item, _| item.kind == RegisterEffect::Read && item.value == held);
     }
 
-    /// Linearizes all writes that can be next and whose value no get read.
+    /// Linearizes all required writes that can be next and whose value no get is left to read.
     fn take_silent_writes(&mut self) {
-        if self.take_all(|kind, _| kind == RegisterEffect::SilentWrite) > 0 {
+        let before = self.order.len();
+        self.take_all(|item, left| item.kind == RegisterEffect::Write && left.reads == 0);
+        if self.order.len() > before {
             self.held = UNREAD;
         }
     }
 
-    /// Linearizes all `wanted` items that can be next, and returns their number. One pass is enough, since the only other
-    /// entries that this removes, the items' returns, are further ahead.
-    fn take_all(&mut self, wanted: impl Fn(RegisterEffect, u32) -> bool) -> usize {
-        let before = self.order.len();
+    /// Linearizes all `wanted` items that can be next. One pass is enough, since the only other entries that this removes, the
+    /// items' returns, are further ahead.
+    fn take_all(&mut self, wanted: impl Fn(Item, Left) -> bool) {
         let mut at = self.list[0].next;
         while !self.list[at].returns {
             self.steps += 1;
             let item = self.list[at].item;
             let next = self.register.items[item];
-            if wanted(next.kind, next.value) {
+            if wanted(next, self.left[next.value as usize]) {
                 self.linearize(item);
             }
             at = self.list[at].next;
         }
-        self.order.len() - before
     }
 
     /// Returns false if the operation that returns first can never be next.

@@ -149,6 +149,93 @@ struct Shape {
     pending: u64,
 }
 
+/// Draws the history of one key on which each command has a value of its own. Every so many commands, a failover leaves all open
+/// writes without a response, and their clients send them again. Those take effect before the failover, after it, or never.
+fn with_failovers(clients: u32, commands: u64, per_failover: u64, prng: &mut Prng) -> Vec<Operation> {
+    let mut moments = Vec::new();
+    let mut free_at = vec![0; clients as usize];
+    let period_ns = 70 * per_failover.div_ceil(clients.into());
+    for command in 0..commands {
+        let client = (command % u64::from(clients)) as u32;
+        let value = (prng.below(2) == 0).then(|| bytes(command));
+        loop {
+            let invoke_ns = free_at[client as usize] + prng.below(20);
+            let (effect_ns, failover_ns) = (invoke_ns + prng.below(60), (invoke_ns / period_ns + 1) * period_ns);
+            let return_ns = Some(effect_ns + prng.below(60)).filter(|&ns| ns < failover_ns);
+            let op = if value.is_some() { Op::Put } else { Op::Get };
+            let result = if return_ns.is_some() { OperationOutcome::Ok } else { OperationOutcome::Info };
+            let operation = Operation { client, op, key: bytes(0), value: value.clone(), invoke_ns, return_ns, result };
+            let late_ns = (prng.below(3) == 0).then(|| failover_ns + prng.below(200));
+            moments.push((Some(effect_ns).filter(|&ns| ns < failover_ns).or(late_ns), operation));
+            free_at[client as usize] = return_ns.map_or(failover_ns, |ns| ns + 1);
+            if return_ns.is_some() {
+                break;
+            }
+        }
+    }
+    moments.sort_by_key(|&(effect_ns, _)| effect_ns);
+    let mut held = None;
+    let apply = |(effect_ns, mut operation): (Option<u64>, Operation)| {
+        match (operation.op, operation.result) {
+            (Op::Get, OperationOutcome::Ok) => operation.value.clone_from(&held),
+            (Op::Put, _) if effect_ns.is_some() => held.clone_from(&operation.value),
+            _ => {}
+        }
+        operation
+    };
+    moments.into_iter().map(apply).collect()
+}
+
+/// Decides one key by the search alone, with each operation as an item.
+fn searched(operations: &[Operation]) -> Verdict {
+    let key = KeyHistory::new(&Vec::from_iter(operations));
+    let mut report = check_within(&History::new(), Limits::default());
+    let Some(zones) = zones::of(&key.accesses) else {
+        return Verdict::Violation { key: bytes(0), before: Vec::new(), holds: None, operations: Vec::new() };
+    };
+    report.search(&bytes(0), &Register::new(&key, &zones, &|_| Part::Operations), Limits::default()).0
+}
+
+#[test]
+fn zones_agree_with_the_search_on_damaged_histories_with_unanswered_and_resent_writes() {
+    let mut counts = [0; 3];
+    for seed in 0..3000 {
+        let prng = &mut Prng::new(seed);
+        let mut operations = with_failovers(2 + prng.below(4) as u32, 30, 8 + prng.below(60), prng);
+        for _ in 0..prng.below(3) {
+            let [at, other] = [0; 2].map(|_| prng.below(operations.len() as u64) as usize);
+            let near = operations[(at + other % 5).saturating_sub(2).min(operations.len() - 1)].value.clone();
+            if operations[at].op == Op::Get && operations[at].result == OperationOutcome::Ok {
+                operations[at].value = near;
+            } else {
+                damage(&mut operations, prng);
+            }
+        }
+        let report = check_within(&operations.iter().cloned().collect(), Limits::default());
+        let expected = searched(&operations);
+        assert!(![&expected, &report.verdict].contains(&&Verdict::Unknown), "seed {seed}");
+        assert_eq!(report.verdict.is_linearizable(), expected.is_linearizable(), "seed {seed}: {report}");
+        counts[if expected.is_linearizable() { usize::from(report.steps > 0) } else { 2 }] += 1;
+    }
+    assert!(counts.iter().all(|&count| count > 30), "accepted by zones, accepted by a search, refused: {counts:?}");
+}
+
+#[test]
+fn a_hot_key_needs_no_search() {
+    let operations = with_failovers(128, 20_000, u64::MAX / 100, &mut Prng::new(1));
+    let report = check_within(&operations.into_iter().collect(), Limits::default());
+    assert!(report.verdict.is_linearizable() && report.steps == 0, "{report:?}");
+}
+
+#[test]
+fn a_hot_key_is_decided_through_failovers() {
+    for seed in 0..10 {
+        let operations = with_failovers(128, 6000, 1500, &mut Prng::new(seed));
+        let report = check_within(&operations.into_iter().collect(), Limits::default());
+        assert!(report.verdict.is_linearizable() && report.steps < 1_000_000, "seed {seed}: {report:?}");
+    }
+}
+
 fn sampled(shape: &Shape, prng: &mut Prng) -> History {
     let mut moments = Vec::new();
     let mut free_at = vec![0; shape.clients as usize];
@@ -260,13 +347,13 @@ fn agrees_with_brute_force_on_small_histories_that_are_damaged() {
     assert!(searched > 0 && 10 * searched < refused, "of {refused} violations {searched} took a search");
 }
 
-/// Key `a` has many concurrent puts, read in the reverse order, and is linearizable; key `b` loses a write.
+/// Key `a` has many concurrent pairs of puts, read twice in the reverse order, and is linearizable; key `b` loses a write.
 #[test]
 fn a_key_that_is_hard_hides_no_other() {
     let hard = |puts: u64| {
         let put = |value| format!("{value} put a {value} 1 1000000 ok\n");
-        let get = |value| format!("99 get a {value} {} {} ok\n", 1000 - 10 * value, 1001 - 10 * value);
-        (0..puts).flat_map(|value| [put(value), get(value)]).collect::<String>()
+        let get = |value, at: u64| format!("99 get a {value} {} {} ok\n", at - 10 * value, at + 1 - 10 * value);
+        (0..puts).flat_map(|value| [put(value), put(value), get(value, 1000), get(value, 2000)]).collect::<String>()
     };
     refused(&format!("{} 0 put b x 1 2 ok\n 1 get b - 3 4 ok", hard(18)), 4);
     // Only a search finds that neither write can be the last.
@@ -318,23 +405,25 @@ fn ten_thousand_operations_are_quick() {
 }
 
 /// The known exponential case: many concurrent puts on one key, and a get that no order of them explains.
-fn blow_up(puts: u64) -> History {
-    let put = |value| format!("{value} put 0 {value} 1 100 ok\n");
+fn blow_up(puts: u64, copies: usize) -> History {
+    let put = |value| format!("{value} put 0 {value} 1 100 ok\n").repeat(copies);
     let get = |value| format!("1000 get 0 {value} {} {} ok\n", 101 + 2 * value, 102 + 2 * value);
     history(&(0..puts).flat_map(|value| [put(value), get(value)]).collect::<String>())
 }
 
 #[test]
 fn a_search_that_blows_up_is_unknown_and_names_the_limit_that_bounds_it() {
-    assert!(matches!(check(&blow_up(10)), Verdict::Violation { .. }));
+    for history in [blow_up(6, 2), blow_up(1000, 1)] {
+        assert!(matches!(check(&history), Verdict::Violation { .. }));
+    }
     let steps = Limits { steps: 100_000, ..Limits::default() };
-    let report = check_within(&blow_up(40), steps);
+    let report = check_within(&blow_up(40, 2), steps);
     assert_eq!(report.verdict, Verdict::Unknown);
     assert!(report.steps < 101_000, "{report:?}");
     let said = report.to_string();
-    assert!(said.contains("key \"0\" (80 operations)") && said.contains("100000 steps (`Limits::steps`)"), "{said}");
+    assert!(said.contains("key \"0\" (120 operations)") && said.contains("100000 steps (`Limits::steps`)"), "{said}");
     let memory = Limits { memory_bytes: 1 << 20, ..Limits::default() };
-    let report = check_within(&blow_up(40), memory);
+    let report = check_within(&blow_up(40, 2), memory);
     assert_eq!(report.verdict, Verdict::Unknown);
     assert!(report.states < (1 << 20) / 64, "{report:?}");
     assert!(report.to_string().contains("1048576 bytes of memory (`Limits::memory_bytes`)"), "{report}");

@@ -5,6 +5,7 @@ use std::ops::Range;
 use std::path::PathBuf;
 use std::time::{Duration, SystemTime};
 
+use bytes::Bytes;
 use hdrhistogram::Histogram;
 use quorumbench_machines::process::syncs::BlindSpot;
 use quorumbench_node::measure::{Wait, Window, histogram};
@@ -13,7 +14,6 @@ use serde::{Deserialize, Serialize};
 
 /// The results of a run of a system, besides its outcome.
 #[derive(Clone, Debug, Default)]
-#[expect(clippy::struct_excessive_bools, reason = "each is a finding of its own")]
 pub struct SystemReport {
     /// The versions that the members told.
     pub versions: BTreeSet<String>,
@@ -44,10 +44,9 @@ pub struct SystemReport {
     pub history: Vec<RecordedOperation>,
     /// The preloaded value of each key in the history, as a write before all those operations.
     pub first_writes: Vec<RecordedOperation>,
-    /// A read of each written key, after all those operations.
-    pub last_reads: Vec<RecordedOperation>,
-    /// True if those reads failed, so that lost writes may be unseen.
-    pub lacks_last_reads: bool,
+    pub read_back: ReadBack,
+    /// The first values that were read although the load writes none like them, each with its hash.
+    pub foreign_values: Vec<(u64, Bytes)>,
     /// The message about keys that could not be removed.
     pub keys_left: Option<String>,
     /// The command that removes the point's keys from a running cluster, if one is known.
@@ -68,8 +67,26 @@ pub struct SystemReport {
     pub driver_cpu_ns: Option<u64>,
     /// The longest time in the window for which one of their threads ran, or waited for a core.
     pub busiest_driver_ns: Option<u64>,
-    /// A member that made no sync while its disk was to be slow, and the reason why the run may have missed some.
-    pub never_delayed: Option<(usize, Option<BlindSpot>)>,
+    /// A member that made no sync while its disk was to be slow.
+    pub never_delayed: Option<usize>,
+}
+
+/// The reads of a check after the load.
+#[derive(Clone, Debug, Default)]
+pub struct ReadBack {
+    /// A read of each written key, after the whole history and all `steps`. `None` if that failed, so that lost writes may be unseen.
+    pub reads: Option<Vec<RecordedOperation>>,
+    pub steps: Vec<RecoveryStep>,
+    /// The reason why the check is undecided.
+    pub gap: Option<String>,
+}
+
+/// A step of the check of a recovery, after which all keys are read again.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum RecoveryStep {
+    /// This member serves the reads, after it was restarted.
+    RestartedMember(usize),
+    AllRestarted,
 }
 
 /// The findings of a started system's trial.
@@ -90,6 +107,8 @@ pub struct TrialFindings {
     pub is_unsynced: bool,
     /// The reason why such an acknowledgement proves nothing, if there was one.
     pub untested_sync: Option<BlindSpot>,
+    /// The reason why a delay of its syncs may not reach its log.
+    pub missed_log: Option<BlindSpot>,
     /// True if an open write held up a later request on its connection.
     pub is_serial: bool,
     /// True if it closes each connection after one response.
@@ -210,6 +229,9 @@ pub struct RecordedOperation {
     pub is_write: bool,
     /// The hash of the value that was written or read; `None` for an absent key.
     pub value: Option<u64>,
+    /// The first eight bytes of that value, and its length. The rest of a written value follows from those.
+    pub value_head: u64,
+    pub value_bytes: u32,
     pub client: u32,
     pub member: u32,
     pub sent_ns: u64,
@@ -221,6 +243,29 @@ pub struct RecordedOperation {
     pub version: Option<u64>,
     /// The version that a compare-and-swap expected. One that found another is a read.
     pub expected: Option<u64>,
+}
+
+impl ReadBack {
+    pub fn reads(&self) -> &[RecordedOperation] {
+        self.reads.as_deref().unwrap_or_default()
+    }
+
+    pub fn add(&mut self, step: RecoveryStep, reads: Vec<RecordedOperation>) {
+        self.steps.push(step);
+        self.reads = Some(reads);
+    }
+}
+
+impl RecordedOperation {
+    /// Returns the operation with the value that it wrote or read. Written values differ in their first eight bytes.
+    #[must_use]
+    pub fn with_value(self, value: Option<&[u8]>) -> Self {
+        let bytes = value.unwrap_or_default();
+        let (head, rest) = bytes.split_first_chunk().unwrap_or((&[0; 8], bytes));
+        let value_head = u64::from_le_bytes(*head);
+        let value = value.map(|_| value_head ^ u64::from(crc32c::crc32c(rest)));
+        Self { value, value_head, value_bytes: bytes.len() as u32, ..self }
+    }
 }
 
 impl MemberRecords {
@@ -257,10 +302,4 @@ impl RequestCounts {
         self.throttled += other.throttled;
         self.max_open = self.max_open.max(other.max_open);
     }
-}
-
-/// Returns the hash that stands for a value in a history. Written values differ in their first eight bytes.
-pub fn hash_of(value: &[u8]) -> u64 {
-    let (first, rest) = value.split_first_chunk().unwrap_or((&[0; 8], value));
-    u64::from_le_bytes(*first) ^ u64::from(crc32c::crc32c(rest))
 }

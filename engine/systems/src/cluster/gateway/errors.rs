@@ -145,7 +145,7 @@ impl Gateway {
         let (limit, until) = match limit {
             // A database holds a write for as long as it waits for a lock or a replica, and a copy would only wait beside it. So
             // a request is lost only if it was sent before the leader changed, or stopped responding.
-            Some(limit) if timeout.is_none() && self.service.is_attached && self.service.database().is_some() => {
+            Some(limit) if timeout.is_none() && self.service.is_attached && self.service.info.needs_leader => {
                 (limit, now.min(self.service.board.lock().changed_at + limit.as_nanos() as u64))
             }
             Some(limit) => (limit, now),

@@ -3,7 +3,7 @@
 use std::io;
 
 use bytes::Bytes;
-use quorumbench_harness::cluster::reports::system::{RecordedOperation, hash_of};
+use quorumbench_harness::cluster::reports::system::RecordedOperation;
 use quorumbench_node::load::kv::Status;
 use quorumbench_node::load::probe::PING;
 use quorumbench_node::load::request::Request;
@@ -52,7 +52,7 @@ impl Gateway {
                 self.witness_write(answered)?;
             }
             SystemReply::Value(value) | SystemReply::Conflict(value, _) if self.history.is_some() => {
-                self.record(RecordedOperation { is_write: false, value: value.as_deref().map(hash_of), ..answered });
+                self.record(self.service.read_of(value.as_ref(), answered));
                 self.witness_read(index, request)?;
             }
             SystemReply::Unknown(_) | SystemReply::Retry(_) if operation.is_write => self.record(operation),

@@ -68,7 +68,7 @@ impl Gateway {
         }
         witness.recent.push_back(write.key);
         // A database's follower may serve its own state to any read, which is why its clients ask only the primary.
-        let may_ask_others = self.service.database().is_none();
+        let may_ask_others = !self.service.info.needs_leader;
         let is_witnessed = witness.writes_left > 0 && may_ask_others;
         witness.writes_left -= usize::from(is_witnessed);
         let member = write.member as usize;

@@ -1,6 +1,6 @@
 //! Members on the hosts of a run, each reached through its [keeper](mod@super::keeper).
 
-use std::io;
+use std::io::{self, ErrorKind};
 use std::time::Duration;
 
 use parking_lot::Mutex;
@@ -9,7 +9,7 @@ use quorumbench_machines::host::NodeCpus;
 use quorumbench_machines::packets::Network;
 use quorumbench_machines::process::channel::{Inlet, Outlet};
 use quorumbench_machines::process::error::ending;
-use quorumbench_machines::process::syncs::BlindSpot;
+use quorumbench_machines::process::syncs::{BlindSpot, SyncFilter};
 use quorumbench_machines::remote::{PointHosts, RemoteChild};
 use serde::de::DeserializeOwned;
 
@@ -34,16 +34,22 @@ struct Keeper {
     inlet: Inlet,
     /// The reason why it answers no more, with the name of its host.
     failure: Option<String>,
+    failure_kind: ErrorKind,
     /// The member's output, which came with that reason.
     last_log: Vec<u8>,
 }
 
 impl HostedMembers {
     /// Starts a keeper for each member, and waits until all have found the program.
-    pub(super) fn new(point: &Point, hosts: &PointHosts, plan: &ClusterPlan, filters_syncs: bool) -> io::Result<Self> {
+    pub(super) fn new(
+        point: &Point,
+        hosts: &PointHosts,
+        plan: &ClusterPlan,
+        filter: Option<SyncFilter>,
+    ) -> io::Result<Self> {
         let mut members = Self { keepers: Vec::new() };
         for id in 0..point.cluster.replicas {
-            let mut assignment = Assignment { point: point.clone(), id, plan: plan.clone(), filters_syncs };
+            let mut assignment = Assignment { point: point.clone(), id, plan: plan.clone(), filter };
             hosts.adapt(id, &mut NodeCpus::default(), &mut assignment.point);
             let keeper = Keeper::start(hosts, &assignment);
             let keeper = keeper.map_err(|error| io::Error::other(format!("{}: {error}", hosts.name(id))))?;
@@ -128,6 +134,7 @@ impl Keeper {
             outlet,
             inlet: Inlet::new(stream),
             failure: None,
+            failure_kind: ErrorKind::Other,
             last_log: Vec::new(),
         })
     }
@@ -135,11 +142,12 @@ impl Keeper {
     /// Waits for the next answer. After a failure, it returns that one again.
     fn receive<T: DeserializeOwned>(&mut self) -> io::Result<T> {
         if let Some(failure) = &self.failure {
-            return Err(io::Error::other(failure.clone()));
+            return Err(io::Error::new(self.failure_kind, failure.clone()));
         }
         let why = match self.inlet.receive::<Result<T, KeeperFailure>>() {
             Ok(Some(Ok(answer))) => return Ok(answer),
-            Ok(Some(Err(KeeperFailure { message, log }))) => {
+            Ok(Some(Err(KeeperFailure { message, is_of_filter, log }))) => {
+                self.failure_kind = if is_of_filter { ErrorKind::Unsupported } else { ErrorKind::Other };
                 self.last_log = log;
                 message
             }
@@ -151,6 +159,6 @@ impl Keeper {
                 }
             }
         };
-        Err(io::Error::other(self.failure.insert(format!("{}: {why}", self.host)).clone()))
+        Err(io::Error::new(self.failure_kind, self.failure.insert(format!("{}: {why}", self.host)).clone()))
     }
 }

@@ -16,6 +16,7 @@ use quorumbench_harness::cluster::real::endpoint::fresh_run;
 use quorumbench_machines::packets::Network;
 use quorumbench_machines::process::channel::{Inlet, Outlet};
 use quorumbench_machines::process::child::{self, ChildError};
+use quorumbench_machines::process::syncs::SyncFilter;
 use serde::{Deserialize, Serialize};
 
 use super::MemberProcesses as _;
@@ -34,7 +35,7 @@ pub(super) struct Assignment {
     pub(super) point: Point,
     pub(super) id: usize,
     pub(super) plan: ClusterPlan,
-    pub(super) filters_syncs: bool,
+    pub(super) filter: Option<SyncFilter>,
 }
 
 /// A request about the member. Each names the type of its answer, unless that is `()`.
@@ -60,6 +61,8 @@ pub(super) enum Request {
 #[derive(Debug, Serialize, Deserialize)]
 pub(super) struct KeeperFailure {
     pub(super) message: String,
+    /// True if the filter on the member's syncs may be the cause.
+    pub(super) is_of_filter: bool,
     pub(super) log: Vec<u8>,
 }
 
@@ -76,15 +79,16 @@ pub fn keeper() -> Result<(), ChildError> {
     description.as_ref().map(DescriptionFile::register).transpose().map_err(|_| ChildError::Failed)?;
     let Ok(Some(assignment)) = inlet.receive() else { return Err(by_hand()) };
     inlet.wait_for_ever();
-    let Assignment { point, id, plan, filters_syncs } = assignment;
+    let Assignment { point, id, plan, filter } = assignment;
     let fail = |error: io::Error, log| {
         // If the run cannot be told, it has ended.
-        let _ = outlet.send(&Err::<(), _>(KeeperFailure { message: error.to_string(), log }));
+        let is_of_filter = error.kind() == io::ErrorKind::Unsupported;
+        let _ = outlet.send(&Err::<(), _>(KeeperFailure { message: error.to_string(), is_of_filter, log }));
         ChildError::Failed
     };
     let info = SystemInfo::of(point.cluster.protocol).ok_or_else(by_hand)?;
     // Keepers that share a host have a folder each.
-    let members = LocalMembers::new(&point, info.adapter, fresh_run(), &plan, filters_syncs);
+    let members = LocalMembers::new(&point, info.adapter, fresh_run(), &plan, filter);
     let mut members = members.map_err(|error| fail(error, Vec::new()))?;
     serve(&mut members, id, inlet, &outlet).map_err(|error| fail(error, members.log(id)))
 }

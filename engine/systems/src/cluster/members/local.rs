@@ -9,7 +9,7 @@ use quorumbench_config::spec::Point;
 use quorumbench_harness::cluster::nodes::log;
 use quorumbench_machines::packets::Network;
 use quorumbench_machines::process::foreign::Launch;
-use quorumbench_machines::process::syncs::{BlindSpot, SyncDelay};
+use quorumbench_machines::process::syncs::{BlindSpot, SyncDelay, SyncFilter};
 use quorumbench_protocols::NodeId;
 
 use super::MemberProcesses;
@@ -24,8 +24,8 @@ pub(super) struct LocalMembers {
     settings: SystemSettings,
     program: PathBuf,
     description: Option<&'static Description>,
-    /// The reason why the members have no filter on their syncs; `None` if they have one.
-    unfiltered: Option<BlindSpot>,
+    /// The filter on the members' syncs, or the reason why they have none.
+    filter: Result<SyncFilter, BlindSpot>,
     supervisor: Supervisor,
 }
 
@@ -36,7 +36,7 @@ impl LocalMembers {
         adapter: &'static dyn System,
         run: u64,
         plan: &ClusterPlan,
-        filters_syncs: bool,
+        filter: Option<SyncFilter>,
     ) -> io::Result<Self> {
         let settings = SystemSettings::of(point).with_plan(plan);
         let program = adapter.program(&settings).map_err(io::Error::other)?;
@@ -49,7 +49,7 @@ impl LocalMembers {
             program,
             settings,
             description: Description::of(point),
-            unfiltered: if filters_syncs { obstacle_to_filter(point) } else { Some(BlindSpot::NoFilter) },
+            filter: filter.ok_or(BlindSpot::NoFilter).and_then(|it| obstacle_to_filter(point).map_or(Ok(it), Err)),
             supervisor,
         })
     }
@@ -66,7 +66,7 @@ impl MemberProcesses for LocalMembers {
             Some(description) => description.member_launch(&self.settings, &plan)?,
             None => Launch::of(&self.adapter.command(&self.settings, &plan)?),
         };
-        let launch = Launch { has_sync_delay: self.unfiltered.is_none(), ..launch };
+        let launch = Launch { sync_filter: self.filter.ok(), ..launch };
         network.at(NodeId(id as u32), || self.supervisor.start(id, &launch))??;
         Ok(launch
             .command
@@ -92,7 +92,7 @@ impl MemberProcesses for LocalMembers {
     }
 
     fn blind_spot(&self, id: usize) -> Option<BlindSpot> {
-        self.unfiltered.or_else(|| self.supervisor.blind_spot(id))
+        self.filter.err().or_else(|| self.supervisor.blind_spot(id))
     }
 
     fn has_running_thread(&self, id: usize) -> bool {

@@ -145,9 +145,10 @@ impl Supervisor {
     }
 
     /// Fails if a program has ended unasked: with [`ErrorKind::AddrInUse`] if it could not listen, and with
-    /// [`ErrorKind::Unsupported`] if it could not gain privileges. It does not wait.
+    /// [`ErrorKind::Unsupported`] if the filter on its syncs may be the cause. It does not wait.
     pub(super) fn check(&mut self) -> io::Result<()> {
         for id in 0..self.programs.len() {
+            let has_filter = self.programs[id].running.as_ref().is_some_and(|started| started.sync_delay.is_some());
             let Some(status) = self.take_exit_status(id)? else { continue };
             let words = last_words::of(&self.log(id));
             let (kind, remedy) = if status.success() {
@@ -162,7 +163,7 @@ impl Supervisor {
             } else if ["no new privileges", "newuidmap"].iter().any(|sign| words.contains(sign)) {
                 (ErrorKind::Unsupported, "; without root, a member whose syncs are delayed cannot gain privileges")
             } else {
-                (ErrorKind::Other, "")
+                (if has_filter { ErrorKind::Unsupported } else { ErrorKind::Other }, "")
             };
             return Err(io::Error::new(kind, format!("{} {}{words}{remedy}", self.programs[id].name, ending(status))));
         }
@@ -191,7 +192,9 @@ impl Supervisor {
         let mut bytes = Vec::new();
         if let Ok(mut log) = File::open(self.log_path(id)) {
             // This fails for a shorter file, which is then read from its start.
-            let _ = log.seek(SeekFrom::End(-MAX_LOG_BYTES.cast_signed()));
+            if let Ok(cut @ 1..) = log.seek(SeekFrom::End(-MAX_LOG_BYTES.cast_signed())) {
+                bytes = format!("{EVENT_PREFIX}the first {cut} bytes of this log are left out\n").into();
+            }
             let _ = log.take(MAX_LOG_BYTES).read_to_end(&mut bytes);
         }
         if !self.secret.is_empty() {
@@ -200,7 +203,7 @@ impl Supervisor {
                 bytes[start..start + self.secret.len()].fill(b'*');
             }
         }
-        redacted(&bytes, MAX_LOG_BYTES as usize)
+        redacted(&bytes, bytes.len())
     }
 
     /// Waits until the engine is done with a killed container, which it may not even have started at the time of the kill.

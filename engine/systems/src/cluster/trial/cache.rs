@@ -32,8 +32,6 @@ pub(super) fn insert(point: &Point, outcome: Outcome) {
 /// Returns the settings that can change the outcome, as one text.
 fn key_of(point: &Point) -> String {
     let reads = (point.read_share() > 0.0).then_some(point.reads.mode);
-    format!(
-        "{:?}",
-        (point.cluster.protocol.name(), point.cluster.replicas, point.storage.durability, reads, &point.settings)
-    )
+    let disk = (point.storage.durability, point.tests_syncs());
+    format!("{:?}", (point.cluster.protocol.name(), point.cluster.replicas, disk, reads, &point.settings))
 }

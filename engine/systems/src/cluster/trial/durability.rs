@@ -1,20 +1,20 @@
-//! Tests the claim `fsync`, by holding the syncs of all members.
+//! Tests the claim `fsync`, and whether a slow disk reaches the log, by holding the syncs of all members.
 
 use std::io;
 use std::time::Duration;
 
+use quorumbench_config::spec::Durability;
+use quorumbench_harness::cluster::reports::system::TrialFindings;
+
+use super::Trial;
 use super::replication::is_acknowledged;
-use super::{Trial, VERSION};
-use crate::adapter::SystemRequest;
 use crate::cluster::{StartedMembers, SystemCluster};
-use crate::described::encoding::sample_value;
 
 impl Trial<'_> {
     /// Notes whether the leader acknowledges a write although no sync can end. A stall of the machine cannot cause that.
     pub(super) fn test_sync(&mut self) -> io::Result<()> {
         self.cluster.wait_until(&SystemCluster::serves, self.goes_on)?;
-        let key = self.cluster.service.scratch.path(0);
-        let latency = self.ask(SystemRequest::Put(&key, &sample_value(VERSION)))?.latency;
+        let latency = self.time_write()?;
         let leader = self.leader();
         let mut connections = [self.ready_for_many(leader)?];
         let mut replies = Vec::new();
@@ -22,11 +22,23 @@ impl Trial<'_> {
         let written = self.write_many(&mut connections, &mut replies, leader, latency);
         self.set_sync_delays(Duration::ZERO);
         written?;
+        let claims_sync = self.cluster.service.point.storage.durability == Durability::Fsync;
+        self.findings.untested_sync = None;
         if is_acknowledged(&replies) {
-            self.findings.untested_sync = self.cluster.members.as_ref().and_then(StartedMembers::blind_spot);
-            self.findings.is_unsynced = self.findings.untested_sync.is_none();
+            let blind_spot = self.cluster.members.as_ref().and_then(StartedMembers::blind_spot);
+            self.findings.missed_log = blind_spot;
+            self.findings.untested_sync = blind_spot.filter(|_| claims_sync);
+            self.findings.is_unsynced = claims_sync && blind_spot.is_none();
         }
         self.cluster.look(self.goes_on)
+    }
+
+    /// Forms another cluster, and changes the findings by its test.
+    pub(super) fn repeat_test_of_sync(mut self) -> io::Result<TrialFindings> {
+        self.cluster.form(self.goes_on)?;
+        self.cluster.upkeep(self.goes_on).create_scratch_keys()?;
+        self.test_sync()?;
+        Ok(self.findings)
     }
 
     fn set_sync_delays(&mut self, extra: Duration) {

@@ -7,12 +7,11 @@ use std::time::{Duration, Instant};
 
 use quorumbench_protocols::quorum::majority;
 
-use super::{APPLY_PATIENCE, PATIENCE, Trial, VERSION};
+use super::{APPLY_PATIENCE, PATIENCE, Trial};
 use crate::adapter::connection::{MemberConnection, wait};
 use crate::adapter::{SystemReply, SystemRequest};
 use crate::cluster::SystemCluster;
 use crate::described::description::Wire;
-use crate::described::encoding::sample_value;
 
 type Replies = [(u64, SystemReply)];
 
@@ -73,8 +72,7 @@ impl Trial<'_> {
         for turn in 0..if running == 0 { 1 } else { members - 1 } {
             // The last pause may have brought an election about.
             self.cluster.wait_until(&SystemCluster::serves, self.goes_on)?;
-            let key = self.cluster.service.scratch.path(0);
-            let latency = self.ask(SystemRequest::Put(&key, &sample_value(VERSION)))?.latency;
+            let latency = self.time_write()?;
             let leader = self.leader();
             let followers = (0..members).filter(|&id| id != leader);
             let paused: Vec<usize> = followers.cycle().skip(turn + running).take(members - 1 - running).collect();
@@ -83,6 +81,11 @@ impl Trial<'_> {
             }
         }
         Ok(true)
+    }
+
+    pub(super) fn time_write(&mut self) -> io::Result<Duration> {
+        let (key, value) = (self.cluster.service.scratch.path(0), self.cluster.service.new_value());
+        Ok(self.ask(SystemRequest::Put(&key, &value))?.latency)
     }
 
     fn acknowledges_without(&mut self, paused: &[usize], leader: usize, latency: Duration) -> io::Result<bool> {
@@ -122,12 +125,11 @@ impl Trial<'_> {
         latency: Duration,
     ) -> io::Result<bool> {
         let service = &self.cluster.service;
-        let value = sample_value(VERSION);
         let mut replies = Vec::new();
         connections[0].request(READ, SystemRequest::Get(&service.scratch.path(0)));
         // A server with one thread would hold the read behind the write.
         listen(connections, &mut replies, &|replies| !replies.is_empty(), SETTLING_TIME)?;
-        connections[1].request(FIRST_WRITE, SystemRequest::Put(&service.scratch.path(1), &value));
+        connections[1].request(FIRST_WRITE, SystemRequest::Put(&service.scratch.path(1), &service.new_value()));
         if service.info.description.is_some_and(|description| matches!(description.wire, Wire::Lines)) {
             connections[1].request(STATUS_BEHIND_WRITE, SystemRequest::Status);
             connections[2].request(STATUS_ALONE, SystemRequest::Status);
@@ -152,13 +154,13 @@ impl Trial<'_> {
         latency: Duration,
     ) -> io::Result<()> {
         let SystemCluster { service, network, .. } = &*self.cluster;
-        let value = sample_value(VERSION);
         // A system may cut corners for only some writes. Each has its own key, so that it waits for no lock.
         let writes = (MAX_BACKLOG.div_duration_f64(latency) as u64).clamp(1, MAX_WRITES);
         network.at(service.node_beside(leader), || {
             let connection = connections.last_mut().expect("there is a connection");
             for write in 1..=writes {
-                connection.request(FIRST_WRITE + write, SystemRequest::Put(&service.scratch.path(1 + write), &value));
+                let (key, value) = (service.scratch.path(1 + write), service.new_value());
+                connection.request(FIRST_WRITE + write, SystemRequest::Put(&key, &value));
             }
             listen(connections, replies, &is_acknowledged, WINDOW + 2 * latency)
         })?

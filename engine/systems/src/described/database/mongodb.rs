@@ -91,14 +91,16 @@ impl Session {
         let w = w.parse().map_or(RawBson::String(w), RawBson::Int32);
         // The members' own user exists only in that database.
         let is_member = client.user.as_deref() == Some("__system");
+        let is_of_load = !client.settings.is_for_upkeep;
         Self {
             system: client.system.into(),
             auth_source: if is_member { "local".into() } else { client.setting("auth_source") },
             database: client.setting("database"),
             collection: client.table(),
             write_concern: rawdoc! { "w": w, "j": client.setting("journal") == "true" },
-            read_concern: client.setting(READ_CONCERN),
-            reads_at_followers: client.settings.reads_at_followers || client.setting(READ_PREFERENCE) != "primary",
+            read_concern: if is_of_load { client.setting(READ_CONCERN) } else { "local".into() },
+            reads_at_followers: client.settings.reads_at_followers
+                || is_of_load && client.setting(READ_PREFERENCE) != "primary",
             is_for_status: client.is_for_status,
             has_one_address: client.has_one_address(),
             max_reply_bytes: client.max_reply_bytes,
