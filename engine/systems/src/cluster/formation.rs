@@ -251,8 +251,11 @@ impl SystemCluster {
         self.service.settings.cluster.get(id).is_none_or(connects)
     }
 
-    /// Fails if a member has refused a status request for good.
+    /// Fails if a member has refused a status request for good. One that has served before may only be replaying its log.
     fn check_refusals(&self) -> io::Result<()> {
+        if self.restarted.is_some() {
+            return Ok(());
+        }
         let board = self.service.board.lock();
         for (member, address) in board.members.iter().zip(&self.service.addresses) {
             if let Some(error) = member.error.as_ref().filter(|error| error.kind() == ErrorKind::PermissionDenied) {

@@ -336,6 +336,8 @@ impl<'a> Upkeep<'a> {
     /// Sends requests that may be repeated, until each has succeeded.
     pub(super) fn ask(&mut self, requests: &[SystemRequest<'_>]) -> io::Result<Vec<SystemReply>> {
         let patience = PATIENCE + 4 * self.service.point.cluster.election_timeout;
+        // A restarted member may know no user until it has replayed its log.
+        let has_had_fault = self.service.recovery.lock().fault_at.is_some();
         let mut replies = vec![None; requests.len()];
         let (mut succeeded, mut succeeded_at) = (0, Instant::now());
         loop {
@@ -351,7 +353,10 @@ impl<'a> Upkeep<'a> {
             }
             match asked {
                 Ok(()) => return Ok(replies.into_iter().flatten().collect()),
-                Err(error) if error.kind() == ErrorKind::PermissionDenied || succeeded_at.elapsed() > patience => {
+                Err(error)
+                    if error.kind() == ErrorKind::PermissionDenied && !has_had_fault
+                        || succeeded_at.elapsed() > patience =>
+                {
                     return Err(error);
                 }
                 Err(_) => {

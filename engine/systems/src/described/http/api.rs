@@ -120,8 +120,8 @@ impl HttpApi {
             300..400 | 429 => SystemReply::Refused(answered()),
             404 if is_read => SystemReply::Value(None),
             404 if purpose == Purpose::Delete => SystemReply::Done,
-            // The user of a running cluster may have the right to write, and none to ask for a role.
-            403 if purpose == Purpose::Status && is_attached => {
+            // The user of a running cluster may have the right to write, and none to ask for a role. A proxy may not pass that on.
+            403 | 404 if purpose == Purpose::Status && is_attached => {
                 return SystemReply::Status(MemberStatus { serves: true, is_denied: true, ..MemberStatus::default() });
             }
             401 | 403 => {
