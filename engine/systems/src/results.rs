@@ -274,15 +274,18 @@ fn judge(
         read.map(|read| format!("; {}", evidence::of(point, report, read))).unwrap_or_default()
     };
     if let Some((first, last)) = lost.first().zip(lost.last()) {
-        let count = lost.len();
-        let [from, until] = [first, last].map(|write| write.at_ns.max(0) as f64 / 1e9);
+        let writes =
+            if lost.len() == 1 { "1 acknowledged write".into() } else { format!("{} acknowledged writes", lost.len()) };
+        let [from, until] = [first, last].map(|write| format!("{:.2} s", write.at_ns.max(0) as f64 / 1e9));
+        let when = match () {
+            () if found.lost_writes[0].client as usize == point.nodes() => {
+                "by the check while a member was down".into()
+            }
+            () if from == until => format!("at {from}"),
+            () => format!("between {from} and {until}"),
+        };
         let example = quoted(last_reads.iter().find(|read| read.key == found.lost_writes[0].key));
-        return violated(
-            "durability",
-            format!(
-                "{system} has lost {count} acknowledged writes, made between {from:.2} s and {until:.2} s{after}{example}"
-            ),
-        );
+        return violated("durability", format!("{system} has lost {writes}, made {when}{after}{example}"));
     }
     if let Some(first) = found.wrong_swaps.first() {
         let (count, key) = (found.wrong_swaps.len(), first.key);

@@ -87,7 +87,9 @@ fn server_errors(Repetition { measured, record, .. }: &Repetition<'_>) -> Option
 
 fn no_sync_delayed(point: &Point, report: &SystemReport) -> Option<String> {
     Some(match report.trial.missed_log.filter(|_| point.has_slow_disk()) {
-        Some(why) => format!("slow-disk does not reach the log, because {why}; a slow disk's effect is unknown"),
+        Some(why) => format!(
+            "slow-disk does not reach the log, because {why}; sync the log with fsync or fdatasync to test that"
+        ),
         None => {
             format!("slow-disk delayed nothing, because member {} made no sync in that time", report.never_delayed?)
         }

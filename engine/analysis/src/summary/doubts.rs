@@ -151,7 +151,7 @@ pub(super) fn say_checked(rows: &[&Point], say: &mut dyn FnMut(&str)) {
     } else if unverified == 0 {
         say(&format!(" all runs were checked and are linearizable{stale}"));
     } else {
-        say(&format!(" {unverified} of {} runs had nothing that the check can verify", runs.len()));
+        say(&format!(" {unverified} of {} runs were not verified", runs.len()));
     }
 }
 

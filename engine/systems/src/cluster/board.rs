@@ -128,6 +128,11 @@ impl StatusBoard {
         is_elected.then(|| leader.unwrap_or(endpoint))
     }
 
+    /// Believes a leader of any term again. Members that have lost their data begin with the first.
+    pub(super) fn forget_terms(&mut self) {
+        self.leader_term = 0;
+    }
+
     /// Decides whether commands follow a topology. Beside the servers themselves, Sentinels are passed over.
     fn note_topology(&mut self, endpoint: usize, status: &mut MemberStatus) {
         let Some(topology) = &status.topology else {

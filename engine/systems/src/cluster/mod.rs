@@ -488,7 +488,7 @@ impl Cluster for SystemCluster {
         if read_back.reads.is_some()
             && let Err(error) = self.check_recovery(&mut history, &mut read_back)
         {
-            read_back.gap = Some(self.with_logs(error).to_string());
+            read_back.gap = Some(self.with_logs(error).to_string().replace("\n  ", "; "));
         }
         let removal_error = self.remove_keys().err();
         let report = SystemReport { keys_left: removal_error.as_ref().map(ToString::to_string), ..report };

@@ -33,6 +33,12 @@ impl Promotions {
             let is_promoted = old.is_replica || has_one_address && old.id != new.id;
             *term = *self.terms.entry(new.id).or_insert(if is_promoted { next_term } else { *term });
         }
+        // The newest primary has turned to an older one, so that leads again.
+        if let Some(older) =
+            self.terms.get_mut(&new.id).filter(|older| new.is_replica && **older < *term && *term + 1 == next_term)
+        {
+            *older = next_term;
+        }
         status.term = *term;
         // There, the loss of a replica is the only sign of a deposed primary.
         if old.id != new.id {
@@ -69,6 +75,17 @@ mod tests {
         assert_eq!(
             news.map(|(endpoint, id, is_replica)| term(promotions, endpoint, id, is_replica, 0)),
             [1, 1, 2, 1, 1]
+        );
+    }
+
+    #[test]
+    fn the_old_primary_leads_again_once_the_promoted_one_follows_it() {
+        let promotions = &mut Promotions::new(2);
+        let news =
+            [(0, 7, false), (1, 7, true), (1, 8, false), (1, 8, true), (0, 7, false), (1, 7, true), (0, 7, false)];
+        assert_eq!(
+            news.map(|(endpoint, id, is_replica)| term(promotions, endpoint, id, is_replica, 0)),
+            [1, 1, 2, 2, 1, 2, 3]
         );
     }
 

@@ -4,6 +4,7 @@ use std::io::{self, ErrorKind};
 use std::thread;
 use std::time::{Duration, Instant};
 
+use quorumbench_config::text::console::note;
 use quorumbench_harness::cluster::faults::ActiveFaults;
 use quorumbench_harness::cluster::reports::system::{ReadBack, RecordedOperation};
 use quorumbench_protocols::quorum::majority;
@@ -102,6 +103,7 @@ impl SystemCluster {
         }
         let began = *self.awaits_step_down_since.get_or_insert_with(Instant::now);
         let since = self.service.control.clock().now();
+        let mut is_told = self.members.is_some();
         loop {
             let down = self.members_down();
             let board = self.service.board.lock();
@@ -113,8 +115,14 @@ impl SystemCluster {
                 return Ok(doubt);
             }
             self.look(&mut || true)?;
-            if doubt.is_none() {
-                self.service.hurry();
+            match doubt {
+                None => self.service.hurry(),
+                Some(doubt) if began.elapsed() > QUIET_WAIT && !std::mem::replace(&mut is_told, true) => {
+                    note(&format!(
+                        "note: {doubt}; the run waits up to a minute for you to demote or stop the old leader"
+                    ));
+                }
+                Some(_) => {}
             }
             thread::sleep(PAUSE);
         }
@@ -243,6 +251,7 @@ const UNKNOWN_SOURCE: ErrorKind = ErrorKind::ResourceBusy;
 /// The longest wait, after the load, for a user's cluster in which no member serves.
 const LEADERLESS_PATIENCE: Duration = Duration::from_secs(15);
 const STEP_DOWN_PATIENCE: Duration = Duration::from_secs(60);
+const QUIET_WAIT: Duration = Duration::from_secs(15);
 const REREAD_PAUSE: Duration = Duration::from_secs(1);
 /// Enough that a library which picks followers at random sends one to each.
 const FRESH_READS: usize = 24;

@@ -78,7 +78,11 @@ impl SystemCluster {
             return Ok(());
         }
         let mut removed = self.upkeep_after_load().and_then(|mut upkeep| upkeep.remove(has_keys, has_root));
-        if removed.is_ok() && has_keys && service.may_hide_a_leader() {
+        let deposed = service.board.lock().deposed_leader().filter(|_| service.point.has_own_wire());
+        if let (Ok(()), Some(deposed)) = (&removed, deposed) {
+            // It does not get the deletions of its successor.
+            removed = self.patient_upkeep().at(deposed).remove(has_keys, has_root);
+        } else if removed.is_ok() && has_keys && service.may_hide_a_leader() {
             removed = self.remove_keys_behind_balancer();
         }
         removed.map_err(|error| {

@@ -41,6 +41,7 @@ impl SystemCluster {
         }
         (0..self.faults.len()).for_each(|id| self.set_paused(id, true));
         (0..self.faults.len()).for_each(|id| self.kill_member(id));
+        self.service.board.lock().forget_terms();
         (0..self.faults.len()).try_for_each(|id| self.start_member(id))?;
         let read = self.wait_until(&Self::serves, &mut || true).and_then(|()| self.read_at_leader(history));
         let reads = read.map_err(|error| io::Error::other(format!("after a restart of all members, {error}")))?;

@@ -86,11 +86,12 @@ fn main() -> io::Result<()> {
     serve(&TcpListener::bind(client)?, wire.starts_with("http")).map(|()| drop(alive))
 }
 
-/// Empties the log unless another member runs, as a store does that never reads its own. Returns the lock that shows this one runs.
+/// Forgets the log and the term unless another member runs, as a store does that never reads its own. Returns the lock that shows this one runs.
 fn forget_if_alone() -> io::Result<File> {
     let alive = File::create(shared("alive"))?;
     if alive.try_lock().is_ok() {
         File::create(shared("log"))?;
+        File::create(shared("lock"))?;
     }
     alive.lock_shared().map(|()| alive)
 }

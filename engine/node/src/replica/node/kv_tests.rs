@@ -100,3 +100,21 @@ fn a_minimum_threshold_waits_for_four_times_the_last_snapshot_and_a_fixed_one_do
     assert_eq!(snapshots(alone().with_snapshots(policy)), 20);
     assert_eq!(snapshots(alone().with_min_snapshots(policy)), 5, "after 100 slots, and then after each 400");
 }
+
+#[test]
+fn default_snapshots_keep_their_period_whatever_the_length_of_a_turn() {
+    let snapshots = |policy, per_turn: u64| {
+        let mut node = alone().with_min_snapshots(policy);
+        for first in (0..4207).step_by(per_turn as usize) {
+            let put = |sequence| submit(sequence, first, &[KvCommand::Put(&[0; 8], &[7; 1000])]);
+            responses(&mut node, (first..first + per_turn).map(put).collect());
+        }
+        node.stats().snapshots
+    };
+    for policy in [
+        SnapshotPolicy { slots: 100, ..SnapshotPolicy::NEVER },
+        SnapshotPolicy { bytes: 100_000, ..SnapshotPolicy::NEVER },
+    ] {
+        assert_eq!(snapshots(policy, 7), snapshots(policy, 1), "{policy:?}");
+    }
+}

@@ -37,6 +37,8 @@ pub(super) struct Service<M> {
     pub(super) results: BytesMut,
     /// Slots and bytes delivered since the last snapshot.
     pub(super) since: LogSize,
+    /// Slots and bytes by which the last snapshot began later than it was due.
+    pub(super) overshoot: LogSize,
     /// The size of the last snapshot that was taken or restored.
     pub(super) snapshot_bytes: u64,
     /// The last slot that has reached the state machine.
@@ -411,7 +413,7 @@ impl<M: Machine> Applier<'_, M> {
         service.tracer.on_restored(service.delivered, slot);
         service.delivered = slot;
         service.sessions = sessions;
-        service.since = LogSize::default();
+        (service.since, service.overshoot) = Default::default();
         self.stats.restored += 1;
     }
 

@@ -81,9 +81,32 @@ impl<P: Protocol, M: Machine> Node<P, M> {
         // Only a snapshot releases the records in memory.
         let kept = if self.memory_log.is_some() { self.service.since } else { self.protocol.kept() };
         let since = self.service.since;
-        let has_outgrown_state = since.bytes >= SNAPSHOT_GROWTH * self.service.snapshot_bytes;
-        let is_due = self.snapshots.is_due(since, kept) || self.min_snapshots.is_due(since, kept) && has_outgrown_state;
+        let since_due = self.since_due();
+        let has_outgrown_state = since_due.bytes >= SNAPSHOT_GROWTH * self.service.snapshot_bytes;
+        let is_due =
+            self.snapshots.is_due(since, kept) || self.min_snapshots.is_due(since_due, kept) && has_outgrown_state;
         (asked || is_due) && self.service.taking.is_none()
+    }
+
+    /// Returns the log since the last snapshot was due. Each replica notices that at the end of another turn. If it counted from there,
+    /// the replicas' snapshots would drift apart over hours, and tail latency would depend on the length of the run.
+    #[inline]
+    fn since_due(&self) -> LogSize {
+        let (since, overshoot) = (self.service.since, self.service.overshoot);
+        LogSize { slots: since.slots + overshoot.slots, bytes: since.bytes + overshoot.bytes }
+    }
+
+    /// Returns the log since this snapshot was due, as if its slots had equal sizes. A replica that is far behind starts afresh.
+    fn overshoot(&self) -> LogSize {
+        let LogSize { slots, bytes } = self.since_due();
+        let scaled =
+            |count: u64, by: u64, of: u64| u64::try_from(u128::from(count) * u128::from(by) / u128::from(of.max(1)));
+        let of_slots = scaled(self.min_snapshots.slots, bytes, slots).unwrap_or(u64::MAX);
+        let due_bytes = of_slots.min(self.min_snapshots.bytes).max(SNAPSHOT_GROWTH * self.service.snapshot_bytes);
+        match bytes.checked_sub(due_bytes).filter(|&late| late < due_bytes / 2) {
+            Some(late) => LogSize { slots: scaled(late, slots, bytes).unwrap_or(0), bytes: late },
+            None => LogSize::default(),
+        }
     }
 
     /// Returns whether a snapshot is being taken, or deliveries wait.
@@ -111,7 +134,7 @@ impl<P: Protocol, M: Machine> Node<P, M> {
         let sessions = if self.service.mutant.is(Mutant::R12b) { &lost } else { &self.service.sessions };
         sessions.encode(&mut bytes);
         let omitted = sessions.kept_results().map(|results| self.service.machine.omitted_in(results)).sum();
-        self.service.since = LogSize::default();
+        (self.service.since, self.service.overshoot) = (LogSize::default(), self.overshoot());
         self.continue_snapshot(now, Taking { slot: self.service.delivered, bytes, omitted });
     }
 
