@@ -210,13 +210,21 @@ impl SystemReply {
     }
 
     /// Returns the reply as a system without versions gives it, and the version.
-    pub fn split(self) -> (Self, Option<u64>) {
-        match self {
-            Self::DoneAt(version) => (Self::Done, Some(version)),
-            Self::ValueAt(value, version) => (Self::Value(value), Some(version)),
-            Self::Conflict(_, version) => (self, Some(version)),
-            _ => (self, None),
-        }
+    pub fn split(mut self) -> (Self, Option<u64>) {
+        let version = self.take_version();
+        (self, version)
+    }
+
+    /// Does the same in place, since a reply is large to move.
+    pub(crate) fn take_version(&mut self) -> Option<u64> {
+        let (plain, version) = match self {
+            Self::DoneAt(version) => (Self::Done, *version),
+            Self::ValueAt(value, version) => (Self::Value(value.take()), *version),
+            Self::Conflict(_, version) => return Some(*version),
+            _ => return None,
+        };
+        *self = plain;
+        Some(version)
     }
 }
 

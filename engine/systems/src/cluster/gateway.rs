@@ -296,7 +296,8 @@ impl Gateway {
         }
         let is_up = turned.is_ok() && (link.is_up || connection.is_ready());
         let mut replies = std::mem::take(connection.replies());
-        let handled = replies.drain(..).map(|(id, reply)| self.on_reply(index, id, reply)).fold(Ok(()), Result::and);
+        let handled = replies.iter_mut().map(|(id, reply)| self.on_reply(index, *id, reply)).fold(Ok(()), Result::and);
+        replies.clear();
         self.links[index]
             .connection
             .iter_mut()

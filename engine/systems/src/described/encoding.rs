@@ -42,7 +42,9 @@ pub(crate) fn put_value(output: &mut BytesMut, value: &[u8]) {
     let end = output.len() + length;
     output.extend_from_slice(digits.as_flattened());
     output.truncate(end);
-    output.extend_from_slice(&value[length..]);
+    if value.len() > length {
+        output.extend_from_slice(&value[length..]);
+    }
 }
 
 /// Returns the value that was written as this text; `None` for an empty text. Any other text stays as it is, and so matches no

@@ -53,12 +53,17 @@ impl LinesSession {
         Self { member, max_line_bytes, token, open: FxHashMap::default(), scanned: 0 }
     }
 
-    fn reply_of(&mut self, line: &[u8]) -> io::Result<(u64, SystemReply)> {
+    fn read_reply(&mut self, line: &[u8], replies: &mut Vec<(u64, SystemReply)>) -> io::Result<()> {
         let (id, rest) = split_word(line);
-        let (outcome, text) = split_word(rest);
         let wire_id = number(id).ok_or_else(|| malformed(NO_REPLY, line))?;
         let (id, verb) =
             self.open.remove(&wire_id).ok_or_else(|| malformed("a reply with the id of no open request", line))?;
+        // The usual reply needs no further parsing.
+        if verb == Verb::Put && rest == b"ok" {
+            replies.push((id, SystemReply::Done));
+            return Ok(());
+        }
+        let (outcome, text) = split_word(rest);
         // Quotes have the caller's id in place of the token.
         let without_token = (id != wire_id).then(|| [format!("{id} ").as_bytes(), rest].concat());
         let line = without_token.as_deref().unwrap_or(line);
@@ -76,7 +81,8 @@ impl LinesSession {
             _ if is("failed") => SystemReply::Failed(answered()),
             _ => return Err(malformed(NO_REPLY, line)),
         };
-        Ok((id, reply))
+        replies.push((id, reply));
+        Ok(())
     }
 }
 
@@ -94,8 +100,14 @@ impl SystemSession for LinesSession {
         let wire_id = self.token.take().unwrap_or(id);
         self.open.insert(wire_id, (id, verb));
         let output = &mut buffers.output;
-        for text in [itoa::Buffer::new().format(wire_id), " ", verb.name(), " "] {
-            output.extend_from_slice(text.as_bytes());
+        output.extend_from_slice(itoa::Buffer::new().format(wire_id).as_bytes());
+        // A constant length spares the most frequent request three calls of `memcpy`.
+        if verb == Verb::Put {
+            output.extend_from_slice(b" put ");
+        } else {
+            for text in [" ", verb.name(), " "] {
+                output.extend_from_slice(text.as_bytes());
+            }
         }
         put_key(output, key);
         if let SystemRequest::Put(_, value) = request {
@@ -109,15 +121,16 @@ impl SystemSession for LinesSession {
 
     fn exchange(&mut self, buffers: &mut SessionBuffers) -> io::Result<()> {
         let SessionBuffers { input, replies, .. } = buffers;
-        while let Some(end) = memchr::memchr(b'\n', &input[self.scanned..]) {
-            let length = std::mem::take(&mut self.scanned) + end + 1;
-            let line = input[..length].trim_ascii_end();
-            if length > self.max_line_bytes {
+        let (scanned, mut start) = (self.scanned, 0);
+        for end in memchr::memchr_iter(b'\n', &input[scanned..]).map(|offset| scanned + offset + 1) {
+            let line = input[start..end].trim_ascii_end();
+            if end - start > self.max_line_bytes {
                 return Err(malformed(TOO_LONG, line));
             }
-            replies.push(self.reply_of(line)?);
-            input.advance(length);
+            self.read_reply(line, replies)?;
+            start = end;
         }
+        input.advance(start);
         self.scanned = input.len();
         match input.first() {
             // A server of another protocol may never end its line.

@@ -167,7 +167,7 @@ impl Gateway {
                 link.is_due = true;
                 if timeout.is_none() {
                     let why = format!("no response within {}", time_text(limit.as_nanos() as f64));
-                    self.on_reply(index, id, SystemReply::Unknown(why))?;
+                    self.on_reply(index, id, &mut SystemReply::Unknown(why))?;
                 } else if let Some(request) = link.open.remove(&id) {
                     self.abandon(index, &request);
                 }

@@ -29,7 +29,7 @@ impl Gateway {
         let mut open: Vec<u64> = self.links[index].open.keys().copied().collect();
         open.sort_unstable();
         for id in open {
-            let handled = self.on_reply(index, id, SystemReply::Retry(String::new()));
+            let handled = self.on_reply(index, id, &mut SystemReply::Retry(String::new()));
             self.stop_on_error(handled);
         }
         self.links[index].failing_since = None;

@@ -15,19 +15,19 @@ use crate::adapter::SystemReply;
 use crate::adapter::connection::MemberConnection;
 
 impl Gateway {
-    pub(super) fn on_reply(&mut self, index: usize, id: u64, reply: SystemReply) -> io::Result<()> {
+    pub(super) fn on_reply(&mut self, index: usize, id: u64, reply: &mut SystemReply) -> io::Result<()> {
         let Some(request) = self.links[index].open.remove(&id) else { return Ok(()) };
         // Only an earlier copy of an insert can have created its key.
-        let (reply, version) =
-            if matches!(reply, SystemReply::Exists) { (SystemReply::Done, None) } else { reply.split() };
+        let version = reply.take_version();
+        let reply = if matches!(reply, SystemReply::Exists) { &SystemReply::Done } else { &*reply };
         let has_failed = reply.error().is_some() || matches!(reply, SystemReply::Failed(_));
         let elections = self.end_request(index, &request, !has_failed);
-        match (request.purpose, &reply) {
+        match (request.purpose, reply) {
             (_, SystemReply::Failed(why)) => return Err(io::Error::other(why.clone())),
-            (RequestPurpose::Batch(..), _) if has_failed => self.on_error(index, &request, elections, &reply),
+            (RequestPurpose::Batch(..), _) if has_failed => self.on_error(index, &request, elections, reply),
             (RequestPurpose::Batch(sequence, _), _) if request.then.is_none() => {
-                self.answer(index, sequence, &reply, version);
-                self.on_success(&request, &reply);
+                self.answer(index, sequence, reply, version);
+                self.on_success(&request, reply);
                 // A follower may serve reads, and refuse writes.
                 if matches!(reply, SystemReply::Done) || self.service.point.read_share() >= 1.0 {
                     self.links[index].failing_since = None;
