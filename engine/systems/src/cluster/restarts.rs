@@ -10,7 +10,7 @@ use quorumbench_config::spec::Durability;
 use quorumbench_harness::cluster::reports::system::{ReadBack, RecordedOperation, RecoveryStep};
 
 use super::read_back::{outdated, written_keys};
-use super::upkeep::MAX_FOLLOWER_LAG;
+use super::upkeep::{KeyRequest, MAX_FOLLOWER_LAG};
 use super::{PAUSE, SystemCluster};
 use crate::adapter::SystemRequest;
 
@@ -31,8 +31,16 @@ impl SystemCluster {
         }
         self.members_down().into_iter().try_for_each(|id| self.start_member(id))?;
         self.await_caught_up()?;
-        if let Some(reads) = self.read_own_state(restarted, history) {
-            found.add(RecoveryStep::RestartedMember(restarted), reads);
+        let step = RecoveryStep::RestartedMember(restarted);
+        if !self.has_one_leader() {
+            // Without a leader, each member serves.
+            let reads = self.read_after_lag(restarted, history, |key| SystemRequest::Get(key));
+            found.add(
+                step,
+                reads.map_err(|error| io::Error::other(format!("member {restarted} serves no read: {error}")))?,
+            );
+        } else if let Some(reads) = self.read_own_state(restarted, history) {
+            found.add(step, reads);
         } else {
             self.let_lead(restarted, history, found)?;
         }
@@ -54,13 +62,23 @@ impl SystemCluster {
         if !self.service.info.has_own_state_reads || self.service.board.lock().is_routed {
             return None;
         }
-        let began = Instant::now();
-        let goes_on = &mut || began.elapsed() < MAX_FOLLOWER_LAG;
+        let reads = self.read_after_lag(member, history, |key| SystemRequest::StaleGet(key)).ok()?;
+        outdated(history, &reads).is_empty().then_some(reads)
+    }
+
+    /// Reads all keys at one member, again and again until it has all writes or has had the time to get them.
+    fn read_after_lag(
+        &mut self,
+        member: usize,
+        history: &[RecordedOperation],
+        request: KeyRequest,
+    ) -> io::Result<Vec<RecordedOperation>> {
+        let (began, goes_on) = (Instant::now(), &mut || true);
         let mut upkeep = self.upkeep(goes_on).at(member);
         loop {
-            let reads = upkeep.read(&written_keys(history), |key| SystemRequest::StaleGet(key)).ok()?;
-            if outdated(history, &reads).is_empty() {
-                return Some(reads);
+            let reads = upkeep.read(&written_keys(history), request)?;
+            if outdated(history, &reads).is_empty() || began.elapsed() > MAX_FOLLOWER_LAG {
+                return Ok(reads);
             }
             thread::sleep(LAG_PAUSE);
         }
@@ -76,14 +94,7 @@ impl SystemCluster {
     ) -> io::Result<()> {
         let mut restarted = vec![member];
         loop {
-            // Without a leader, each member serves.
-            let leader = if self.has_one_leader() { self.service.board.lock().leader } else { None };
-            let Some(leader) = leader else {
-                let reads =
-                    self.upkeep(&mut || true).at(member).read(&written_keys(history), |key| SystemRequest::Get(key));
-                reads.into_iter().for_each(|reads| found.add(RecoveryStep::RestartedMember(member), reads));
-                return Ok(());
-            };
+            let Some(leader) = self.service.board.lock().leader else { return Ok(()) };
             if restarted.contains(&leader) {
                 found.add(RecoveryStep::RestartedMember(leader), self.read_at_leader(history)?);
             }

@@ -32,7 +32,7 @@ pub(super) struct Upkeep<'a> {
 }
 
 /// Makes a request of a key's path.
-type KeyRequest = fn(&str) -> SystemRequest<'_>;
+pub(super) type KeyRequest = fn(&str) -> SystemRequest<'_>;
 
 /// The chance that a key which is to be removed exists.
 #[derive(Clone, Copy, PartialEq, Eq)]

@@ -268,7 +268,9 @@ fn put(key: &str, value: &str) -> Option<String> {
         () if has("limited") && number.is_multiple_of(10) => return Some("refused slow down".into()),
         () => {}
     }
-    let lacks_voters = has("late-votes") && STARTED_AT.elapsed() < Duration::from_secs(6);
+    // The followers keep their votes through a restart.
+    let lacks_voters =
+        has("late-votes") && RESTARTED_AFTER.get().is_none() && STARTED_AT.elapsed() < Duration::from_secs(6);
     let is_alone = has("unreplicated") || has("sometimes-alone") && number.is_multiple_of(20);
     wait_for(if is_alone || lacks_voters { 0 } else { quorum() - usize::from(has("minority")) });
     thread::sleep(Duration::from_millis(match () {
