@@ -61,9 +61,6 @@ struct SystemLine<'a> {
     /// The folder with the members' logs, from that of the run; absent without `--keep-logs`.
     #[serde(skip_serializing_if = "Option::is_none")]
     logs: Option<String>,
-    /// The reason why the fault `slow-disk` may not have reached the log; absent if it has, and without that fault.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    missed_log: Option<String>,
     /// Absent without watchers.
     #[serde(skip_serializing_if = "Option::is_none")]
     watch: Option<WatchLine>,
@@ -194,7 +191,6 @@ fn findings(point: &Point, measured: &Measured, check: bool) -> Result<Option<Fi
         allowance: report.allowance.as_ref(),
         warm_up: report.warm_up.map(|it| WarmUpLine { requests: it.requests, length_ns: it.took.as_nanos() as u64 }),
         logs: report.logs_folder.as_ref().map(|folder| folder.display().to_string()),
-        missed_log: report.trial.missed_log.filter(|_| point.has_slow_disk()).map(|why| why.to_string()),
         watch,
         check,
     };

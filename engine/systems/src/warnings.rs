@@ -5,6 +5,7 @@ use quorumbench_config::text::{joined, thousands, time_text};
 use quorumbench_harness::cluster::SystemReport;
 use quorumbench_harness::diagnosis::doubts::WarningSeverity::{Disturbing, Failing};
 use quorumbench_harness::diagnosis::doubts::{ERRORS, Repetition, WarningKind, warning};
+use quorumbench_harness::diagnosis::warnings::NO_SYNC_DELAYED;
 use quorumbench_harness::results::PointWarning;
 use quorumbench_protocols::Nanos;
 
@@ -28,9 +29,9 @@ pub(crate) const WARNING_KINDS: &[WarningKind] = &[
     warning("warming_up", "a started system was still getting faster after a minute of warm-up", "give the members more cores, on which a JIT compiler ends sooner")
         .marks(Disturbing, "still warming up").told("Still warming up: ").understates("the members were still warming up")
         .raised_by(|it| warming_up(it.measured.system.as_ref()?)),
-    warning("no_sync_delayed", "the fault slow-disk did not reach the log of a system, or a member made no sync in its time",
+    warning(NO_SYNC_DELAYED, "the fault slow-disk did not reach the log of a system, or a member made no sync in its time",
         "lengthen the fault, or make the system sync its log with fsync or fdatasync")
-        .marks(Failing, "the fault missed the log").reaches(|line, _| line["system"]["missed_log"].is_string()).told("No effect: ")
+        .marks(Failing, "the fault missed the log").told("No effect: ")
         .raised_by(|it| no_sync_delayed(it.point, it.measured.system.as_ref()?)),
     warning("endpoint_lost", "an endpoint of the service did not respond for some time", "check that member").told("")
         .raised_by(|it| endpoint_lost(it.measured.system.as_ref()?)),

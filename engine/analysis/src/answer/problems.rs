@@ -4,9 +4,8 @@ use std::collections::BTreeSet;
 
 use quorumbench_config::spec::metrics::{Combine, Metric};
 use quorumbench_harness::diagnosis::doubts::{Found, Source, Telling, WarningKind, named, stored_stall, warning_kinds};
-use quorumbench_harness::diagnosis::warnings::NOT_LINEARIZABLE;
+use quorumbench_harness::diagnosis::warnings::{NO_SYNC_DELAYED, NOT_LINEARIZABLE};
 use quorumbench_harness::results::{Coordinates, PointRecord, StoredRun, WORLD};
-use serde_json::Value as Json;
 
 use super::findings::{Extent, Problem, Unfinished};
 use crate::curves::{Curve, Step};
@@ -62,10 +61,8 @@ pub(super) fn lacks_rates(run: &StoredRun, groups: &[Group]) -> bool {
 }
 
 pub(super) fn has_harmless_faults(group: &Group) -> bool {
-    let has_missed =
-        |result: &PointRecord| result.parts.read::<Json>("system").is_some_and(|it| it["missed_log"].is_string());
     group.results().any(|result| !result.faults.is_empty())
-        && !group.results().any(has_missed)
+        && !group.results().any(|result| result.is_warned(NO_SYNC_DELAYED))
         && group.points.iter().all(is_served)
 }
 

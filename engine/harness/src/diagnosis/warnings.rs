@@ -8,6 +8,7 @@ pub const GENERATOR_LIMITED: &str = "generator_limited";
 pub const LIVELOCK: &str = "livelock";
 pub const NOT_LINEARIZABLE: &str = "not_linearizable";
 pub const NOT_SETTLED: &str = "not_settled";
+pub const NO_SYNC_DELAYED: &str = "no_sync_delayed";
 pub const UNCHECKED: &str = "unchecked";
 /// The text of [`UNCHECKED`] beside a violation that the settings allow, which is no evidence that they keep anything else.
 pub const NOTHING_PROMISED: &str = "the settings promise no property to verify";
