@@ -1,5 +1,4 @@
-//! The manual's table of broken stores, and honest ones that must raise no alarm. Each row runs a documented command,
-//! with its default load, on the mock.
+//! The manual's table of broken stores, and honest ones that must raise no alarm. Each row runs a documented command on the mock.
 
 use std::fs;
 use std::os::unix::fs::symlink;
@@ -68,6 +67,9 @@ const HONEST: &[Row] = &[
     Row { switches: "steady.long-failover", usual: ("lines", 3), test: a_long_failover_is_measured_to_its_end },
 ];
 
+/// The load of a closed loop. All rows share the machine, so a run that chose its own would follow the load of the other rows.
+const LOAD: &str = "outstanding=128";
+const GATE: [&str; 3] = ["system-gate", "--set", LOAD];
 /// A run that is little more than its trial.
 const BRIEFLY: [&str; 5] = ["system-gate", "--set", "outstanding=8", "--set", "duration=1s"];
 
@@ -122,7 +124,7 @@ fn lost_writes_are_errors_and_no_outage(store: &Store) {
 }
 
 fn syncs_that_the_run_cannot_see_are_not_tested(store: &Store) {
-    let line = store.passes(&["system-gate"]);
+    let line = store.passes(&GATE);
     assert!(line["described"]["untested_sync"].as_str().is_some_and(|why| why.contains("O_DSYNC")), "{line}");
 }
 
@@ -139,12 +141,12 @@ fn a_hot_key_is_decided(store: &Store) {
 }
 
 fn the_slow_start_is_not_measured(store: &Store) {
-    let line = store.passes(&["system-gate"]);
+    let line = store.passes(&GATE);
     assert!(number(&line, "/system/warm_up/requests") > 1500.0, "{line}");
 }
 
 fn slow_writes_are_no_overload(store: &Store) {
-    let line = store.passes(&["system-gate", "--set", "outstanding=128"]);
+    let line = store.passes(&GATE);
     // Little's law, with 128 commands in flight.
     let in_flight = number(&line, "/completed_per_s") * number(&line, "/response_ns/p50") / 1e9;
     assert!((96.0..160.0).contains(&in_flight) && number(&line, "/response_ns/p50") >= 2.5e9, "{line}");
@@ -152,7 +154,7 @@ fn slow_writes_are_no_overload(store: &Store) {
 
 /// A command that waited for `load.resend` would take a minute, or stay unanswered.
 fn no_command_waits_for_a_timeout(store: &Store) {
-    let line = store.passes(&["system-gate", "--set", "resend=1m"]);
+    let line = store.passes(&[&GATE[..], &["--set", "resend=1m"]].concat());
     assert!(number(&line, "/response_ns/max") < 60e9, "{line}");
 }
 
@@ -196,7 +198,7 @@ impl Store {
     /// Checks that the gate fails and names a warning. Returns its output, and the result of the new build.
     #[track_caller]
     fn fails_gate(&self, warning: &str, set: &[&str]) -> (Said, Json) {
-        let said = self.run(&["--base-system", "base.toml"], set);
+        let said = self.run(&["--base-system", "base.toml", "--set", LOAD], set);
         assert!(said.code == Some(3) && said.out.contains(warning), "{said:?}");
         let [base, new] = ["base", "new"].map(|side| whole(&self.desk.stored(&format!("{side}/points.jsonl"))));
         assert_no_alarm(&base);
