@@ -113,6 +113,19 @@ fn is_held_up(node: NodeId, own: &Done, plan: &FaultPlan) -> bool {
     })
 }
 
+/// Returns whether a fault keeps a replica from a majority of the voters.
+pub(super) fn is_in_minority(replica: NodeId, point: &Point, plan: &FaultPlan) -> bool {
+    in_progress(plan).any(|(fault, done)| match fault.kind {
+        FaultKind::Cut { .. } => done.hit.links.is_some_and(|links| {
+            let is_reached =
+                |&id: &NodeId| id == replica || !links.includes(replica, id) && !links.includes(id, replica);
+            (0..point.voters() as u32).map(NodeId).filter(is_reached).count() < majority(point.voters())
+        }),
+        FaultKind::Split { .. } => done.sides.is_some_and(|sides| sides.is_small && sides.replicas.contains(replica)),
+        _ => false,
+    })
+}
+
 /// Returns whether a fault stops a client, or may cut all clients off from the leader.
 fn hits_clients(fault: &Fault, done: &Done) -> bool {
     match fault.kind {

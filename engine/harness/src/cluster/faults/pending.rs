@@ -7,7 +7,7 @@ use quorumbench_config::spec::Point;
 use quorumbench_node::measure::Window;
 use quorumbench_protocols::{Nanos, NodeId};
 
-use super::pacing::{can_answer, has_recovered};
+use super::pacing::{can_answer, has_recovered, is_in_minority};
 use super::plan::FaultPlan;
 use super::report::is_closing_in;
 use crate::cluster::reports::control::Control;
@@ -56,6 +56,12 @@ impl<'a> RecoveryWatch<'a> {
         self.looked_at = now;
         self.follow_service(now, last_step, control);
         let Some(last_step) = last_step else { return plan.has_timed_steps() };
+        let leader =
+            control.leader().map(|leader| NodeId(leader as u32)).filter(|_| self.point.cluster.protocol.has_leader());
+        // A system's leader may go on serving alone until it is replaced, and those writes are then lost.
+        if self.point.cluster.protocol.is_system() && leader.is_some_and(|it| is_in_minority(it, self.point, plan)) {
+            self.served_since = None;
+        }
         let calm_ns = MIN_CALM_NS.max(self.point.settling_time().as_nanos() as u64);
         let is_calm = self.served_since.is_some_and(|since| now >= since + calm_ns);
         let events = control.events(&plan.events);
@@ -63,8 +69,6 @@ impl<'a> RecoveryWatch<'a> {
         // Nothing is gained by a longer wait, except that the outage shows.
         let is_hopeless = is_lost && now >= last_step + calm_ns;
 
-        let leader =
-            control.leader().map(|leader| NodeId(leader as u32)).filter(|_| self.point.cluster.protocol.has_leader());
         let awaits_election = plan.open_ended().any(|(fault, done)| {
             fault.kind.info().keeps_down && leader.is_some_and(|leader| done.hit.replicas.contains(leader))
         });
