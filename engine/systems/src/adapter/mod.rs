@@ -215,7 +215,7 @@ impl SystemReply {
         (self, version)
     }
 
-    /// Does the same in place, since a reply is large to move.
+    /// Removes the version from the reply, and returns it. Working in place saves moving a large value.
     pub(crate) fn take_version(&mut self) -> Option<u64> {
         let (plain, version) = match self {
             Self::DoneAt(version) => (Self::Done, *version),

@@ -128,7 +128,7 @@ impl StatusBoard {
         is_elected.then(|| leader.unwrap_or(endpoint))
     }
 
-    /// Believes a leader of any term again. Members that have lost their data begin with the first.
+    /// Accepts a leader of any term again, because members that have lost their data restart at term 1.
     pub(super) fn forget_terms(&mut self) {
         self.leader_term = 0;
     }

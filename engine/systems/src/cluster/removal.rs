@@ -80,7 +80,7 @@ impl SystemCluster {
         let mut removed = self.upkeep_after_load().and_then(|mut upkeep| upkeep.remove(has_keys, has_root));
         let deposed = service.board.lock().deposed_leader().filter(|_| service.point.has_own_wire());
         if let (Ok(()), Some(deposed)) = (&removed, deposed) {
-            // It does not get the deletions of its successor.
+            // A deposed leader does not replicate its successor's deletions.
             removed = self.patient_upkeep().at(deposed).remove(has_keys, has_root);
         } else if removed.is_ok() && has_keys && service.may_hide_a_leader() {
             removed = self.remove_keys_behind_balancer();

@@ -17,8 +17,8 @@ use crate::adapter::connection::MemberConnection;
 impl Gateway {
     pub(super) fn on_reply(&mut self, index: usize, id: u64, reply: &mut SystemReply) -> io::Result<()> {
         let Some(request) = self.links[index].open.remove(&id) else { return Ok(()) };
-        // Only an earlier copy of an insert can have created its key.
         let version = reply.take_version();
+        // Only an earlier copy of an insert can have created its key.
         let reply = if matches!(reply, SystemReply::Exists) { &SystemReply::Done } else { &*reply };
         let has_failed = reply.error().is_some() || matches!(reply, SystemReply::Failed(_));
         let elections = self.end_request(index, &request, !has_failed);
