@@ -221,7 +221,7 @@ pub(crate) fn checked(runs: &[&PointRecord]) -> Option<Checked> {
     let recovery = match [RecoveryLine::RestartedMember, RecoveryLine::AllRestarted].map(all_have) {
         [true, true] => ", at a restarted member, or in a restart of all members",
         [true, false] => " or at a restarted member",
-        [false, true] => " or in a restart of all members",
+        [false, true] => " or in a restart of all members (no restarted member became the leader before that)",
         [false, false] => "",
     };
     let reads = if without_reads.is_some() { "the check's own reads are" } else { "the history is" };

@@ -1,5 +1,7 @@
 //! The time from a fault until the service is back, in which errors are the fault's and not the system's.
 
+use std::time::Duration;
+
 use quorumbench_protocols::Nanos;
 
 /// The faults of a point so far, and the service since.
@@ -30,6 +32,13 @@ impl Recovery {
         }
     }
 
+    /// Returns the time for which the members' connections may stay silent once their links work again. TCP doubles its retransmission
+    /// timeout in a partition, so that can be as long as the partition was.
+    pub(super) fn tcp_backoff(&self, now: Nanos) -> Duration {
+        let partition_ns = self.fault_at.filter(|_| self.has_link_fault).map_or(0, |at| now.saturating_since(at));
+        Duration::from_nanos(partition_ns).min(MAX_RETRANSMISSION_TIMEOUT)
+    }
+
     /// Returns whether a fault explains an error of a request, given the last change of the leader. A client library needs a moment
     /// longer than the cluster, which is `calm_ns`.
     pub(super) fn explains(&self, sent_at: Nanos, changed_at: Nanos, calm_ns: u64) -> bool {
@@ -42,6 +51,8 @@ impl Recovery {
 
 /// The time that a signal, or a change of the links, may need to take effect.
 const FAULT_DELAY_NS: u64 = 50_000_000;
+/// Linux's `TCP_RTO_MAX`.
+const MAX_RETRANSMISSION_TIMEOUT: Duration = Duration::from_secs(120);
 
 #[cfg(test)]
 mod tests {

@@ -81,7 +81,12 @@ impl SystemCluster {
         let deposed = service.board.lock().deposed_leader().filter(|_| service.point.has_own_wire());
         if let (Ok(()), Some(deposed)) = (&removed, deposed) {
             // A deposed leader does not replicate its successor's deletions.
-            removed = self.patient_upkeep().at(deposed).remove(has_keys, has_root);
+            removed = self.patient_upkeep().at(deposed).remove(has_keys, has_root).map_err(|error| {
+                io::Error::other(format!(
+                    "the deposed leader {} still has them: {error}",
+                    service.addresses[deposed].name
+                ))
+            });
         } else if removed.is_ok() && has_keys && service.may_hide_a_leader() {
             removed = self.remove_keys_behind_balancer();
         }

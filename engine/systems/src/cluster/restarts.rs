@@ -92,9 +92,11 @@ impl SystemCluster {
         history: &mut Vec<RecordedOperation>,
         found: &mut ReadBack,
     ) -> io::Result<()> {
+        let has_leader = |cluster: &Self| Ok(cluster.service.board.lock().leader.is_some());
         let mut restarted = vec![member];
         loop {
-            let Some(leader) = self.service.board.lock().leader else { return Ok(()) };
+            self.wait_until(&has_leader, &mut || true)?;
+            let Some(leader) = self.service.board.lock().leader else { continue };
             if restarted.contains(&leader) {
                 found.add(RecoveryStep::RestartedMember(leader), self.read_at_leader(history)?);
             }
@@ -102,8 +104,7 @@ impl SystemCluster {
                 return Ok(());
             }
             self.kill_member(leader);
-            let has_successor = |cluster: &Self| Ok(cluster.service.board.lock().leader.is_some());
-            let written = self.wait_until(&has_successor, &mut || true).and_then(|()| self.write_new_keys(history));
+            let written = self.wait_until(&has_leader, &mut || true).and_then(|()| self.write_new_keys(history));
             self.start_member(leader)?;
             self.await_caught_up()?;
             // A system need not fail over, or take writes while a member is down.

@@ -335,9 +335,11 @@ impl<'a> Upkeep<'a> {
 
     /// Sends requests that may be repeated, until each has succeeded.
     pub(super) fn ask(&mut self, requests: &[SystemRequest<'_>]) -> io::Result<Vec<SystemReply>> {
-        let patience = PATIENCE + 4 * self.service.point.cluster.election_timeout;
+        let recovery = *self.service.recovery.lock();
+        let backoff = recovery.tcp_backoff(self.service.control.clock().now());
+        let patience = PATIENCE + 4 * self.service.point.cluster.election_timeout + backoff;
         // A restarted member may know no user until it has replayed its log.
-        let has_had_fault = self.service.recovery.lock().fault_at.is_some();
+        let has_had_fault = recovery.fault_at.is_some();
         let mut replies = vec![None; requests.len()];
         let (mut succeeded, mut succeeded_at) = (0, Instant::now());
         loop {
