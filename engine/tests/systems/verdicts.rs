@@ -32,7 +32,7 @@ const BROKEN: &[Row] = &[
     Row { switches: "steady.never-steps-down", usual: ("lines", 3), test: two_leaders_leave_the_check_undecided },
     Row { switches: "steady.forgets", usual: ("http", 3), test: |store| store.fails_check("lost", &["keys=uniform:50"]) },
     Row { switches: "steady.stale-leader", usual: ("http", 5), test: |store| store.fails_check("stale read", &[]) },
-    Row { switches: "steady.misses", usual: ("http", 3), test: |store| drop(store.fails_gate("wrong_reads", &["reads=0.5"])) },
+    Row { switches: "steady.misses", usual: ("http", 3), test: |store| drop(store.fails_gate("wrong_reads", &READS)) },
     Row { switches: "steady.errors", usual: ("lines", 3), test: errors_are_counted_and_quoted },
     Row { switches: "steady.mute", usual: ("http", 3), test: lost_writes_are_errors_and_no_outage },
 ];
@@ -70,6 +70,8 @@ const HONEST: &[Row] = &[
 /// The load of a closed loop. All rows share the machine, so a run that chose its own would follow the load of the other rows.
 const LOAD: &str = "outstanding=128";
 const GATE: [&str; 3] = ["system-gate", "--set", LOAD];
+/// Half reads, of few keys. Each run of a gate has a budget of a minute, and preloading 10,000 keys would leave no time for a longer window.
+const READS: [&str; 2] = ["reads=0.5", "keys=uniform:200"];
 /// A run that is little more than its trial.
 const BRIEFLY: [&str; 5] = ["system-gate", "--set", "outstanding=8", "--set", "duration=1s"];
 
