@@ -85,7 +85,7 @@ impl ProcessTree {
         processes.iter().for_each(|&process| signal(process, Signal::KILL));
         segments.into_iter().for_each(segments::remove);
         for _ in 0..MAX_KILL_WAITS {
-            if !processes.iter().any(|&process| has_thread_in(process, &["R", "S", "D", "T", "t"])) {
+            if processes.iter().all(|&process| has_ended(process)) {
                 return;
             }
             thread::sleep(Duration::from_millis(1));
@@ -94,7 +94,7 @@ impl ProcessTree {
 
     /// Returns whether a thread can still run. SIGSTOP takes effect only once the thread that gets it is scheduled.
     pub fn has_running_thread(&self) -> bool {
-        self.processes().any(|process| has_thread_in(process, &["R", "S", "D"]))
+        self.processes().any(has_running_thread)
     }
 
     /// Lists the processes that may belong to the tree, the oldest first.
@@ -117,6 +117,14 @@ pub fn stat_fields(stat: &str) -> impl Iterator<Item = &str> {
     stat.rsplit(')').next().unwrap_or_default().split_ascii_whitespace()
 }
 
+/// Returns whether a process is gone, or is a zombie without other threads. A listing of its threads may skip some while they end.
+fn has_ended(process: u32) -> bool {
+    let Ok(stat) = fs::read_to_string(format!("/proc/{process}/stat")) else { return true };
+    let mut fields = stat_fields(&stat);
+    let (state, threads) = (fields.next(), fields.nth(16));
+    matches!(state, Some("Z" | "X")) && matches!(threads, Some("0" | "1"))
+}
+
 fn mark_of(process: u32) -> Option<u64> {
     let limits = fs::read_to_string(format!("/proc/{process}/limits")).ok()?;
     limits.lines().find_map(|line| line.strip_prefix("Max file locks")?.split_whitespace().next())?.parse().ok()
@@ -126,10 +134,10 @@ fn parent_of(process: u32) -> Option<u32> {
     stat_fields(&fs::read_to_string(format!("/proc/{process}/stat")).ok()?).nth(1)?.parse().ok()
 }
 
-fn has_thread_in(process: u32, states: &[&str]) -> bool {
+fn has_running_thread(process: u32) -> bool {
     let threads = fs::read_dir(format!("/proc/{process}/task")).into_iter().flatten().flatten();
     let mut stats = threads.filter_map(|thread| fs::read_to_string(thread.path().join("stat")).ok());
-    stats.any(|stat| stat_fields(&stat).next().is_some_and(|state| states.contains(&state)))
+    stats.any(|stat| matches!(stat_fields(&stat).next(), Some("R" | "S" | "D")))
 }
 
 fn signal(process: u32, signal: Signal) {
