@@ -102,10 +102,15 @@ fn each_row_holds_over_each_wire_protocol_and_size() {
     }
 }
 
-/// Tests all rows at once, since they mostly wait.
+/// Tests the broken stores, and then the honest ones. All together would starve each other on two cores.
 fn walk(combination: &dyn Fn(&Row) -> (&'static str, usize)) {
+    test_at_once(BROKEN, combination);
+    test_at_once(HONEST, combination);
+}
+
+fn test_at_once(rows: &[Row], combination: &dyn Fn(&Row) -> (&'static str, usize)) {
     thread::scope(|scope| {
-        for row in BROKEN.iter().chain(HONEST) {
+        for row in rows {
             let (wire, members) = combination(row);
             let thread = thread::Builder::new().name(format!("{} over {wire}, {members} members", row.switches));
             thread.spawn_scoped(scope, move || (row.test)(&Store::new(row.switches, wire, members))).expect("a thread");
