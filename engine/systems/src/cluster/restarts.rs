@@ -13,6 +13,7 @@ use super::read_back::{outdated, written_keys};
 use super::upkeep::{KeyRequest, MAX_FOLLOWER_LAG};
 use super::{PAUSE, SystemCluster};
 use crate::adapter::SystemRequest;
+use crate::check::examine;
 
 impl SystemCluster {
     /// Replaces the last reads by those after each step.
@@ -26,7 +27,9 @@ impl SystemCluster {
         // Further faults would add to the losses that such a system is known to have.
         let is_unsafe = self.trial.is_unreplicated || self.trial.is_unsynced;
         let Some(restarted) = self.restarted.filter(|_| point.checks_recovery && !is_unsafe) else { return Ok(()) };
-        if has_loss(history, found) {
+        // A system that serves stale reads after an election would seem to lose writes in the next one.
+        let has_stale_reads = !examine(&*history, found.reads()).stale_reads.is_empty();
+        if has_stale_reads || has_loss(history, found) {
             return Ok(());
         }
         self.members_down().into_iter().try_for_each(|id| self.start_member(id))?;
