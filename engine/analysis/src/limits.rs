@@ -122,6 +122,9 @@ impl Limit {
     /// Refuses a config that cannot have the metric.
     pub fn check(&self, spec: &Spec) -> Result<(), String> {
         check_needs(self.metric, spec)?;
+        if let Some(metric) = self.metric.whole() {
+            return Self { metric, ..*self }.check(spec);
+        }
         let points = spec.points();
         if let Some(kind) = self.metric.operation().and_then(|(kind, _)| OperationKind::named(kind)) {
             let why = || format!("{} needs {}, which {} does not have", self.metric.name, kind.purpose(), spec.name());
@@ -138,7 +141,7 @@ impl Limit {
         let needed = self.metric.quantile().map_or(0, |quantile| commands_beyond(quantile, 1));
         point.lines.iter().any(|line| {
             let is_missed = self.metric.limited_value(line).is_some_and(|value| !self.admits(value));
-            self.metric.name == "throughput" && is_missed
+            self.metric.whole().unwrap_or(self.metric).name == "throughput" && is_missed
                 || self.metric.commands(line).is_some_and(|count| count < needed)
         })
     }

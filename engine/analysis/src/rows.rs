@@ -49,7 +49,11 @@ pub(super) fn columns(table: &Table, rows: &[Row<'_>], asked: &[Metric], max_ran
     let has = |metric: Metric| rows.iter().any(|row| row.estimate(metric).is_some());
     let is_first = table.metrics.first() == COMMANDS.tables[0].metrics.first();
     let counters = Metric::of_counters(rows.iter().filter(|_| is_first).flat_map(|row| &row.point.lines));
-    let metrics = Metric::with_percentiles(table.metrics, asked).into_iter().chain(counters);
+    let mut metrics = Metric::with_percentiles(table.metrics, asked);
+    if table.metrics[0].phase().is_some() {
+        metrics.extend(asked.iter().filter(|it| it.phase().is_some() && !metrics.contains(it)).collect::<Vec<_>>());
+    }
+    let metrics = metrics.into_iter().chain(counters);
     metrics.filter(|&metric| (metric.rank <= max_rank || asked.contains(&metric)) && has(metric)).collect()
 }
 

@@ -8,7 +8,9 @@ use quorumbench_config::spec::Placement;
 use quorumbench_config::spec::keys::value::AUTO;
 use quorumbench_config::text::terminal::visible;
 use quorumbench_config::text::{joined, json_text, percent_text, shortened};
-use quorumbench_harness::results::{Coordinates, StoredRun};
+use quorumbench_harness::diagnosis::doubts::fault_text;
+use quorumbench_harness::results::{Coordinates, PointRecord, StoredRun};
+use serde::Deserialize as _;
 use serde_json::Value as Json;
 
 use super::lists::{distinct, grouped};
@@ -76,6 +78,31 @@ impl<'a> Subject<'a> {
         )
     }
 
+    /// Returns words such as `etcd 3.5.30, 3 members: the leader was killed; election_timeout=1s`; `None` if it had no fault.
+    fn tested(&self) -> Option<String> {
+        let first = self.lines.iter().find(|line| line["timeline"].is_object())?;
+        let is_running = !first["system"]["endpoints"][0].is_null();
+        let result = PointRecord::deserialize(*first).ok()?;
+        let faults = distinct((0..result.faults.len()).map(|index| fault_text(&result, index)));
+        let shared = |axis: &str| self.lines.iter().all(|line| line["axes"][axis] == first["axes"][axis]);
+        let has_fault_axes =
+            result.axes.keys().any(|axis| (axis.starts_with("fault") || axis == "case") && !shared(axis));
+        let what = match () {
+            () if is_running => "running".into(),
+            () if shared("replicas") => format!("{} members", result.axis("replicas")),
+            () => "started".into(),
+        };
+        let faults = if is_running || has_fault_axes { String::new() } else { format!(": {}", joined(&faults, "and")) };
+        let settings = first["system"]["settings"].as_array().into_iter().flatten();
+        let is_shared = |setting: &&Json| {
+            self.lines.iter().all(|line| line["system"]["settings"].as_array().is_some_and(|all| all.contains(setting)))
+        };
+        let settings: Vec<&str> = settings.filter(is_shared).filter_map(Json::as_str).collect();
+        let settings = if settings.is_empty() { String::new() } else { format!("; {}", settings.join(", ")) };
+        let version = self.versions().map(|versions| format!(" {versions}")).unwrap_or_default();
+        Some(format!("{}{version}, {what}{faults}{settings}", self.name))
+    }
+
     /// Names the settings that a described system does not take from the config; empty without any.
     fn own_settings_sentence(&self) -> String {
         let own = &self.lines[0]["described"]["own_settings"];
@@ -112,6 +139,11 @@ impl<'a> Subject<'a> {
 /// Returns a sentence for each system that a run has measured.
 pub(super) fn sentences(run: &StoredRun) -> Vec<String> {
     Subject::all_of(run).iter().map(|subject| visible(&subject.sentence())).collect()
+}
+
+/// Returns a line for each system that had faults, or a drill.
+pub(super) fn tested(run: &StoredRun) -> Vec<String> {
+    Subject::all_of(run).iter().filter_map(Subject::tested).collect()
 }
 
 /// The names under which people see the programs of systems: their versions, in place of their paths.

@@ -153,6 +153,7 @@ fn unused_by_routing(point: &Point) -> Option<String> {
     }
     let changed = [&RESEND, &FOLLOWERS]
         .into_iter()
+        .filter(|key| point.load.retries || key.name != RESEND.name)
         .filter(|key| point.coordinate(key).is_some_and(|value| Some(value) != key.default_value().as_ref()));
     let keys: Vec<String> = changed.map(ToString::to_string).collect();
     (!keys.is_empty()).then(|| {

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use quorumbench_config::spec::Point;
-use quorumbench_config::spec::keys::{INSERTS, TRANSPORT};
+use quorumbench_config::spec::keys::{CLIENT_TIMEOUT, ELECTION_TIMEOUT, HEARTBEAT, INSERTS, RESEND, TRANSPORT};
 use quorumbench_config::spec::settings::routing::Routing;
 use quorumbench_harness::check::linearizability::Verdict;
 use quorumbench_harness::check::witness::WitnessViolation;
@@ -23,6 +23,9 @@ use super::drill::{self, ElectionLine, LostWrite, MemberLine};
 use super::evidence;
 use super::warnings::events_missing;
 use super::watches::{self, WatchFindings};
+use crate::described::database::Database;
+use crate::described::description::Description;
+use crate::described::placeholders::setting_text;
 use crate::info::SystemInfo;
 
 pub(crate) const PART: LinePart =
@@ -33,6 +36,9 @@ pub(crate) const PART: LinePart =
 struct SystemLine<'a> {
     /// The versions that its members told.
     versions: &'a BTreeSet<String>,
+    /// The timers and settings that decide a failover, each as `name=value`; absent without faults.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    settings: Vec<String>,
     /// The command line of member 0; empty for a cluster that the run did not start.
     command: &'a [String],
     /// The members of such a cluster.
@@ -40,7 +46,7 @@ struct SystemLine<'a> {
     /// The start of the window in such a cluster, as in RFC 3339. Its operator's logs have times of that kind.
     #[serde(skip_serializing_if = "Option::is_none")]
     began_at: Option<String>,
-    /// The last error after which a command to such a cluster was sent again.
+    /// The last error of a command to such a cluster.
     #[serde(skip_serializing_if = "Option::is_none")]
     last_error: Option<&'a str>,
     /// The rule that chose the member for each command; absent in older lines, which have "leader".
@@ -181,10 +187,11 @@ fn findings(point: &Point, measured: &Measured, check: bool) -> Result<Option<Fi
     let checked_commands = check.as_ref().map(|check| check.operations);
     let line = SystemLine {
         versions: &report.versions,
+        settings: measured.recording.timeline.as_ref().map(|_| failover_settings(point)).unwrap_or_default(),
         command: &report.command,
         endpoints: point.endpoints().collect(),
         began_at: report.began_at.map(|at| humantime::format_rfc3339_millis(at).to_string()),
-        last_error: report.retried_error.as_deref(),
+        last_error: report.last_error.as_deref().filter(|_| point.is_attached()),
         routing: point.routing().name(),
         members: drill::members(report),
         elections: drill::elections(report),
@@ -236,6 +243,24 @@ pub(crate) fn checked(runs: &[&PointRecord]) -> Option<Checked> {
         is_linearizable: without_reads.is_none(),
         gap: without_reads.map(advice),
     })
+}
+
+/// Lists the timers and settings of started members, the write concern, and the ways in which the client differs from its default.
+fn failover_settings(point: &Point) -> Vec<String> {
+    let (description, is_started) = (Description::of(point), !point.is_attached());
+    let timers = [
+        (&ELECTION_TIMEOUT, is_started && description.is_none_or(|it| it.takes_election_timeout)),
+        (&HEARTBEAT, is_started && description.is_none_or(|it| it.takes_heartbeat)),
+        (&CLIENT_TIMEOUT, point.load.timeout.is_some()),
+        (&RESEND, !point.is_auto(&RESEND)),
+    ];
+    let timers = timers.into_iter().filter(|&(_, applies)| applies);
+    let timers = timers.filter_map(|(key, _)| Some(format!("{}={}", key.coordinate, point.coordinate(key)?)));
+    let of_members = description.iter().filter(|_| is_started).flat_map(|it| &it.settings).map(|(name, _)| &**name);
+    let of_wire = description.and_then(Description::database).map_or(&[][..], Database::write_concern);
+    let pool = point.pool_key().filter(|_| point.connects_for_each_command()).map(|key| key.name);
+    let names = of_members.filter(|name| !of_wire.contains(name)).chain(of_wire.iter().copied()).chain(pool);
+    timers.chain(names.filter_map(|name| Some(format!("{name}={}", setting_text(&point.settings, name)?)))).collect()
 }
 
 fn watch_line(point: &Point, report: &SystemReport) -> (WatchLine, Option<WitnessViolation>) {

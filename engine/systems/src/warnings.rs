@@ -80,8 +80,10 @@ fn unsynced(repetition: &Repetition<'_>) -> Option<String> {
     })
 }
 
-fn server_errors(Repetition { measured, record, .. }: &Repetition<'_>) -> Option<String> {
-    let last_error = measured.server_error()?;
+fn server_errors(Repetition { point, measured, record, .. }: &Repetition<'_>) -> Option<String> {
+    // Without retries, the errors that a fault explains fail their commands too.
+    let is_unexplained = !point.is_attached() && (point.load.retries || record.faults.is_empty());
+    let last_error = measured.server_error().filter(|_| is_unexplained)?;
     let [errors, commands] = [record.errors, record.commands].map(|count| thousands(count as f64));
     Some(format!("{errors} of {commands} commands failed; the last error: {last_error}"))
 }

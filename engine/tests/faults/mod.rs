@@ -1,5 +1,6 @@
 //! Injected faults, and what is measured after them.
 
+mod disturbances;
 mod links_and_load;
 mod network_partitions;
 mod outages;

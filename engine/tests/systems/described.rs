@@ -16,6 +16,7 @@ use crate::support::servers::are_installed;
 use crate::support::story::number;
 use crate::support::{manifest, packets_work, set_arguments};
 
+mod application;
 mod containers;
 mod disks;
 mod evidence;

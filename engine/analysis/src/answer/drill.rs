@@ -1,13 +1,12 @@
 //! The answer of a drill: each disturbance of a running cluster, and what the run could not test.
 
-use std::time::Duration;
-
-use quorumbench_config::text::{thousands, time_text};
-use quorumbench_harness::results::{FaultLine, PointRecord, StoredRun, WORLD};
-use quorumbench_node::measure::Effect;
+use quorumbench_config::text::time_text;
+use quorumbench_harness::results::{StoredRun, WORLD};
+use quorumbench_node::measure::MIN_WAIT_NS;
 use serde::Serialize;
 use serde_json::Value as Json;
 
+use super::disturbances::{Disturbance, disturbances};
 use crate::lines::{Entry, Line, Role};
 use crate::places::Place;
 use crate::points::Group;
@@ -15,9 +14,9 @@ use crate::points::Group;
 #[derive(Debug, Default, Serialize)]
 pub(super) struct Drill {
     disturbances: Vec<Disturbance>,
-    /// The longest wait of any client.
+    /// The longest wait of any command.
     longest_wait_ns: u64,
-    /// The last error after which a command was sent again.
+    /// The last error of a command.
     last_error: Option<String>,
     /// The worst of all points.
     check: LossCheck,
@@ -33,22 +32,6 @@ enum LossCheck {
     /// The keys could not be read back.
     Failed,
     NotAsked,
-}
-
-/// A fault that the run has observed.
-#[derive(Debug, Serialize)]
-struct Disturbance {
-    at: Place,
-    /// Its start, as in RFC 3339; absent for the results of older releases.
-    began_at: Option<String>,
-    /// The same, from the start of the measured window.
-    began_after_ns: i64,
-    event: String,
-    downtime_ns: u64,
-    /// True if the downtime lasted until the end of the run.
-    has_lasted: bool,
-    /// Absent without a check.
-    lost_writes: Option<u64>,
 }
 
 impl Drill {
@@ -67,8 +50,7 @@ impl Drill {
                     || !result.faults.is_empty()
                     || run.manifest["spec"]["run"]["until_stopped"] == true;
                 drill.disturbances.extend(disturbances(line, result, &Place::of(&point.at, &axes)));
-                drill.longest_wait_ns =
-                    drill.longest_wait_ns.max(line["longest_wait"]["length_ns"].as_u64().unwrap_or(0));
+                drill.longest_wait_ns = drill.longest_wait_ns.max(result.response_ns.max);
                 let system = &line["system"];
                 drill.last_error = system["last_error"].as_str().map(str::to_owned).or(drill.last_error);
                 drill.has_one_endpoint |= system["endpoints"][1].is_null();
@@ -92,16 +74,15 @@ impl Drill {
             Entry::new(role, format!("{}. {}", index + 1, disturbance.text()))
         };
         let mut entries: Vec<Entry> = self.disturbances.iter().enumerate().map(entry).collect();
-        if entries.is_empty() && self.longest_wait_ns == 0 {
+        if entries.is_empty() && self.longest_wait_ns < MIN_WAIT_NS {
             entries.push(Entry::main("none"));
         } else if entries.is_empty() {
             entries.push(Entry::main(format!("none; the longest wait was {}", time_text(self.longest_wait_ns as f64))));
         } else if entries.len() > MAX_LISTED {
             entries.push(Entry::main(format!("The report has all {}.", entries.len())));
         }
-        entries.extend(
-            self.last_error.iter().map(|error| Entry::main(format!("The last error before a retry: {error}."))),
-        );
+        let unlisted = self.last_error.iter().filter(|_| !self.disturbances.iter().any(Disturbance::has_errors));
+        entries.extend(unlisted.map(|error| Entry::main(format!("The last error: {error}."))));
         Line::new("Disturbances", entries)
     }
 
@@ -114,7 +95,7 @@ impl Drill {
         let deposed = "A deposed leader behind the one endpoint. If the run ended within 20 s of a failover, it may have missed lost \
                        writes, and left keys.";
         let others = "Replication, syncs to disk, and any fault that did not happen in this run. Clients with other timeouts \
-                      and retries may wait longer.";
+                      and retries, which load.timeout and load.resend can model.";
         Line::new(
             "Not tested",
             [others, losses].into_iter().chain(self.has_one_endpoint.then_some(deposed)).map(Entry::main),
@@ -122,69 +103,5 @@ impl Drill {
     }
 }
 
-impl Disturbance {
-    fn text(&self) -> String {
-        let after = format!("{:.2} s into the run", self.began_after_ns as f64 / 1e9);
-        let began = match self.began_at.as_ref().and_then(|at| at.get(TIME_OF_DAY)) {
-            Some(time) => format!("{time} UTC, {after}"),
-            None => after,
-        };
-        let wait = match (self.downtime_ns, self.has_lasted) {
-            (0, _) => "Clients did not wait".into(),
-            (ns, true) => format!("Clients waited at least {}", time_text(ns as f64)),
-            (ns, false) => format!("Clients waited {}", time_text(ns as f64)),
-        };
-        let lost = match self.lost_writes {
-            None => String::new(),
-            Some(0) => ", and no write was lost".into(),
-            Some(1) => ", and 1 acknowledged write was lost".into(),
-            Some(count) => format!(", and {} acknowledged writes were lost", thousands(count as f64)),
-        };
-        format!("At {began}{}, {}. {wait}{lost}.", self.at.suffix(), self.event)
-    }
-}
-
-fn disturbances(line: &Json, result: &PointRecord, at: &Place) -> Vec<Disturbance> {
-    let window_began_at = line["system"]["began_at"].as_str().and_then(|text| humantime::parse_rfc3339(text).ok());
-    let beginning = |after_ns: i64, event: &str| {
-        let began_at = window_began_at.map(|at| at + Duration::from_nanos(after_ns.max(0).unsigned_abs()));
-        Disturbance {
-            at: at.clone(),
-            began_at: began_at.map(|at| humantime::format_rfc3339_millis(at).to_string()),
-            began_after_ns: after_ns.max(0),
-            event: event.into(),
-            downtime_ns: 0,
-            has_lasted: false,
-            lost_writes: None,
-        }
-    };
-    let of_fault = |(fault, effect): (&FaultLine, &Effect)| Disturbance {
-        downtime_ns: fault.gap_ns.unwrap_or(0),
-        has_lasted: effect.has_lasted(),
-        lost_writes: fault.lost,
-        ..beginning(fault.at_ns.unwrap_or(0), &effect.subject)
-    };
-    let mut all: Vec<Disturbance> = result.faults.iter().zip(&result.effects).map(of_fault).collect();
-    // Results count a loss after all faults for the last one. Behind a load balancer, it may come from a failover that nobody saw.
-    let check = &line["system"]["check"];
-    let of_earlier_faults: u64 = all.iter().rev().skip(1).filter_map(|each| each.lost_writes).sum();
-    let explained_until_ns =
-        all.last().map(|last| last.began_after_ns + last.downtime_ns.cast_signed() + MAX_LOSS_DELAY_NS);
-    if let Some(first_ns) = check["lost"][of_earlier_faults as usize]["at_ns"].as_i64()
-        && explained_until_ns.is_none_or(|until_ns| first_ns > until_ns)
-    {
-        let lost_writes = all.last_mut().map_or(check["lost_writes"].as_u64(), |last| last.lost_writes.replace(0));
-        all.push(Disturbance {
-            lost_writes,
-            ..beginning(first_ns, "writes began to be lost, without any other sign of a fault")
-        });
-    }
-    all
-}
-
-/// The longest time from the end of a fault's downtime to the first write that it loses.
-const MAX_LOSS_DELAY_NS: i64 = 2_000_000_000;
-/// The place of `19:23:27.4` in `2027-01-04T19:23:27.412Z`.
-const TIME_OF_DAY: std::ops::Range<usize> = 11..21;
 /// The most disturbances that a terminal lists.
 const MAX_LISTED: usize = 20;

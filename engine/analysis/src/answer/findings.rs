@@ -8,6 +8,7 @@ use serde::{Serialize, Serializer};
 use serde_json::{Value as Json, json};
 
 use super::caveats::{Basis, Inequality};
+use super::disturbances::WorstRepetition;
 use super::drill::Drill;
 use crate::evidence::{Difference, Evidence};
 use crate::limits::Cause;
@@ -35,6 +36,12 @@ pub struct Findings {
     pub(super) best: Vec<Best>,
     /// The worst case of each kind of problem, the gravest kind first.
     pub(super) problems: Vec<Problem>,
+    /// For each system with faults: its version, those faults and its settings.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(super) tested: Vec<String>,
+    /// Set if an injected fault has affected any command.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) worst_repetition: Option<WorstRepetition>,
     /// Set for a drill of a running cluster.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) drill: Option<Drill>,

@@ -15,6 +15,7 @@ use super::lines::{Line, as_texts};
 use super::lists::grouped;
 use super::places::stored_axes;
 use super::points::{BadLine, Group, LED_BY, Point, groups};
+use super::subjects;
 
 mod assumptions;
 mod basis;
@@ -26,6 +27,7 @@ mod comparisons;
 mod compliance;
 mod contest;
 mod curves;
+mod disturbances;
 mod drill;
 mod effects;
 mod findings;
@@ -45,6 +47,7 @@ use cells::{Cell, Layout};
 use comparisons::{Compared, Study, deciding};
 use contest::Contest;
 pub(super) use curves::Curves;
+use disturbances::WorstRepetition;
 use drill::Drill;
 use findings::{Best, Findings, MetricName, ObstacleKind};
 pub use wording::capitalized;
@@ -121,6 +124,8 @@ impl Answer {
             is_verified: groups.iter().flat_map(Group::results).all(|result| result.checked && result.is_verified())
                 && groups.iter().any(|group| group.results().next().is_some()),
             problems: with_curves().flat_map(|(group, curves)| problems::of(group, &curves.all, limits)).collect(),
+            tested: subjects::tested(run),
+            worst_repetition: groups.first().and_then(WorstRepetition::of),
             drill: groups.first().and_then(|group| Drill::of(run, group)),
             faults_were_harmless: groups.iter().any(problems::has_harmless_faults),
             faults_kept_p99: groups.iter().any(|it| problems::has_harmless_faults(it) && problems::keeps_p99(it)),

@@ -133,7 +133,7 @@ fn expected_on<'a>(kind: &WarningKind, curve: &Curve<'a>) -> Vec<&'a Coordinates
 
 fn is_sought(kind: &WarningKind, point: &Point) -> bool {
     match kind.source {
-        Source::LossOrViolation(_) => point.estimate(Metric::known(kind.code)).is_some(),
+        Source::LossOrViolation(_) => point.estimate(kind.counter()).is_some(),
         // A stall that was too short for a warning is still one.
         Source::Stall(cause) => {
             in_point(kind, point).is_some() || point.lines.iter().all(|line| stored_stall(line, cause).is_none())
@@ -143,7 +143,7 @@ fn is_sought(kind: &WarningKind, point: &Point) -> bool {
 }
 
 fn is_summed(kind: &WarningKind) -> bool {
-    matches!(kind.source, Source::LossOrViolation(_)) && Metric::known(kind.code).combine == Combine::Sum
+    matches!(kind.source, Source::LossOrViolation(_)) && kind.counter().combine == Combine::Sum
 }
 
 /// Returns the worst case among a point's repetitions, and the number of those that have one.

@@ -1,4 +1,4 @@
-//! Charts of throughput and latency over time, with elections and faults.
+//! Charts of throughput, errors, latency and waits over time, with elections and faults.
 //!
 //! Each point has a row. Rows with the same load share a scale, unless only one is overloaded. Events have up to eight
 //! rows of labels, and zooming in makes room for the rest.
@@ -92,7 +92,17 @@ fn plots(arrangement: &mut Arrangement<'_>, runs: &[StoredRun], intervals: &[Int
             format!("p99 over time, of the worst second in each {merged} s"),
         ],
     };
-    vec![plot(throughput, &rows, |step| Some(step.rate), rate_axis), plot(p99, &rows, |step| step.p99_ns, p99_axis)]
+    let steps = || rows.iter().flat_map(|row| &row.lines).flat_map(|(_, steps)| steps);
+    let mut plots = vec![plot(throughput, &rows, |step| Some(step.rate), rate_axis)];
+    if steps().any(|step| step.errors_per_s > Some(0.0)) {
+        plots.push(plot("Errors over time".into(), &rows, |step| step.errors_per_s, errors_axis));
+    }
+    plots.push(plot(p99, &rows, |step| step.p99_ns, p99_axis));
+    if steps().any(|step| step.longest_wait_ns > Some(0.0)) {
+        let title = "Longest wait, by the time at which a command was due".into();
+        plots.push(plot(title, &rows, |step| step.longest_wait_ns, wait_axis));
+    }
+    plots
 }
 
 /// The repetitions of a point.
@@ -137,12 +147,20 @@ fn rate_axis(lines: &[&ChartSeries]) -> Axis {
     Axis::linear("commands/s completed", ReportUnit::PerSecond, rates.iter().flatten().map(|rate| rate.min(highest)))
 }
 
+fn errors_axis(lines: &[&ChartSeries]) -> Axis {
+    Axis::linear("failed attempts/s", ReportUnit::PerSecond, lines.iter().flat_map(|line| &line.dots).map(|dot| dot.y))
+}
+
+fn wait_axis(lines: &[&ChartSeries]) -> Axis {
+    Axis::linear("longest wait", ReportUnit::Nanoseconds, lines.iter().flat_map(|line| &line.dots).map(|dot| dot.y))
+}
+
 fn p99_axis(lines: &[&ChartSeries]) -> Axis {
     Axis::log("p99 latency", ReportUnit::Nanoseconds, lines.iter().flat_map(|line| &line.dots).map(|dot| dot.y))
 }
 
 /// Interval of a repetition.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 struct Step {
     /// Seconds since the start of the window.
     start: f64,
@@ -150,6 +168,9 @@ struct Step {
     rate: f64,
     /// Absent if nothing was answered.
     p99_ns: Option<f64>,
+    /// Both absent without faults, and in older results.
+    errors_per_s: Option<f64>,
+    longest_wait_ns: Option<f64>,
 }
 
 impl Step {
@@ -158,24 +179,36 @@ impl Step {
         let start = steps[0].start;
         let end = steps[steps.len() - 1].end;
         let rate = steps.iter().map(|step| step.rate * ((step.end - step.start) / (end - start))).sum();
-        Self { start, end, rate, p99_ns: steps.iter().filter_map(|step| step.p99_ns).reduce(f64::max) }
+        Self {
+            start,
+            end,
+            rate,
+            p99_ns: steps.iter().filter_map(|step| step.p99_ns).reduce(f64::max),
+            ..Self::default()
+        }
     }
 }
 
 /// Returns the steps of a line with faults.
 fn stored(line: &Json) -> Option<Vec<Step>> {
-    let Steps { until_ns, completed, p99_ns } = Steps::deserialize(line.get("timeline")?).ok()?;
-    let starts = [0].iter().chain(&until_ns);
-    let step = |((&from, &until), (completed, p99_ns)): ((&u64, &u64), (u64, Option<u64>))| Step {
-        start: from as f64 / 1e9,
-        end: until as f64 / 1e9,
-        rate: completed as f64 * 1e9 / until.saturating_sub(from).max(1) as f64,
-        p99_ns: p99_ns.map(|ns| ns as f64),
+    let Steps { until_ns, completed, p99_ns, longest_wait_ns, errors } =
+        Steps::deserialize(line.get("timeline")?).ok()?;
+    let step = |(index, (&from, &until)): (usize, (&u64, &u64))| {
+        let per_second = |count: u64| count as f64 * 1e9 / until.saturating_sub(from).max(1) as f64;
+        let longest_wait_ns = longest_wait_ns.get(index).map(|&ns| ns as f64);
+        Some(Step {
+            start: from as f64 / 1e9,
+            end: until as f64 / 1e9,
+            rate: per_second(*completed.get(index)?),
+            p99_ns: p99_ns.get(index)?.map(|ns| ns as f64),
+            errors_per_s: longest_wait_ns.map(|_| per_second(errors.get(index).copied().unwrap_or(0))),
+            longest_wait_ns,
+        })
     };
     // A window that closes on an event can end just after a step. The rate of that sliver would be zero, or huge.
     let slivers = usize::from(matches!(until_ns[..], [.., before, last] if last.saturating_sub(before) < MIN_STEP_NS));
     let ends = &until_ns[..until_ns.len() - slivers];
-    Some(starts.zip(ends).zip(completed.into_iter().zip(p99_ns)).map(step).collect())
+    Some([0].iter().chain(&until_ns).zip(ends).enumerate().map_while(step).collect())
 }
 
 const MIN_STEP_NS: u64 = 1_000_000;
@@ -220,7 +253,7 @@ fn seconds(intervals: &Intervals, run: &StoredRun, result: &PointRecord) -> Vec<
         let length = INTERVAL_NS.min(result.window_ns.saturating_sub(from)).max(1) as f64 / 1e9;
         let from = from as f64 / 1e9;
         let p99_ns = p99_ns.filter(|_| has_times);
-        Step { start: from, end: from + length, rate: completed / length, p99_ns }
+        Step { start: from, end: from + length, rate: completed / length, p99_ns, ..Step::default() }
     };
     rows.iter().map(second).collect()
 }

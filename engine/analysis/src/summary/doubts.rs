@@ -136,7 +136,7 @@ pub(super) fn say_checked(rows: &[&Point], say: &mut dyn FnMut(&str)) {
     let unverified = runs.iter().filter(|run| !run.is_verified()).count();
     let stale = if runs.iter().any(|run| run.axis("mode") == "stale") { ", except for stale reads" } else { "" };
     if !runs.iter().all(|run| run.checked) {
-        if unverified < runs.len() && runs.iter().all(|run| run.is_verified() || run.staleness_ns.is_some()) {
+        if unverified < runs.len() && runs.iter().all(|run| run.is_verified() || run.merged_share.is_some()) {
             let others: Vec<_> = runs.iter().copied().filter(|run| run.checked).collect();
             let checked = checked(&others);
             let shown =

@@ -87,7 +87,7 @@ impl<'a> Tables<'a> {
         }
         let faults = distinct(rows(table, &self.points).iter().map(|row| &row.fault));
         let kind = match &faults[..] {
-            [only] if table.needs == Needs::Faults => format!(" of the kind {only}"),
+            [only] if table.needs == Needs::Faults && !only.is_empty() => format!(" of the kind {only}"),
             _ => String::new(),
         };
         let title = if table.needs == Needs::Regions { "Latency by region" } else { table.title };

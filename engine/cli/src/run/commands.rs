@@ -146,7 +146,7 @@ pub(super) fn store(mut job: Job<'_>, settled: Settled<Examined>) -> Result<(), 
     let Measured {
         recording, failure, stalls, stages, nodes, layout, regions, operations, other_outage, counts, ..
     } = measured;
-    result.add_timeline(&recording);
+    result.add_timeline(point, &recording, operations.as_ref());
     result.instructions = instructions;
     result.stalls = stalls;
     result.connections = connections;

@@ -6,7 +6,7 @@ use quorumbench_analysis::limits::Limit;
 use quorumbench_config::spec::Spec;
 use quorumbench_config::spec::metrics::{COMMANDS, Metric};
 use quorumbench_config::text::{joined, thousands};
-use quorumbench_harness::diagnosis::doubts::{ENDLESS, named};
+use quorumbench_harness::diagnosis::doubts::{self, ENDLESS, named};
 use quorumbench_harness::diagnosis::warnings::OVERLOADED;
 use serde::{Deserialize, Serialize};
 
@@ -189,7 +189,7 @@ impl Slo {
 
     /// Returns the number of lost commands that a condition on errors or on availability decides on.
     fn judged_errors(&self, seen: &Observation) -> u64 {
-        let judges = self.conditions.iter().any(|condition| [ERRORS, "availability"].contains(&condition.name));
+        let judges = self.conditions.iter().any(|condition| doubts::ERRORS.contains(&condition.name));
         seen.metrics.get(ERRORS).filter(|_| judges).map_or(0, |&errors| errors as u64)
     }
 

@@ -3,7 +3,9 @@
 use std::time::Duration;
 
 use quorumbench_config::spec::checks::conflict::{Conflict, excluded};
-use quorumbench_config::spec::keys::{BYTES, COPIES, ENTRY, GROUPS, LINGER, MACHINE, PAYLOAD, POLICY, PROTOCOL};
+use quorumbench_config::spec::keys::{
+    BYTES, COPIES, ENTRY, GROUPS, LINGER, MACHINE, PAYLOAD, POLICY, PROTOCOL, RESEND,
+};
 use quorumbench_config::spec::{Batch, Key, MachineName, Point, duration_text};
 use quorumbench_config::text::time_text;
 use quorumbench_node::replica::machine::bank::commands::MAX_COMMAND_BYTES;
@@ -26,6 +28,8 @@ pub(super) fn conflict(point: &Point) -> Option<Conflict> {
     let (key, wrong, help): (&'static Key, String, String) = if !protocol.has_log() {
         let help = format!("use a consensus protocol; {COPIES} = 1 leaves out replication");
         (&PROTOCOL, format!("\"{protocol}\", which keeps no log for a participant"), help)
+    } else if !point.load.retries {
+        (&RESEND, "\"off\", which would leave transactions undecided".into(), "leave it out".into())
     } else if groups > Members::MAX {
         (&GROUPS, format!("{groups}, each a participant"), format!("it can be at most {}", Members::MAX))
     } else if cross > 0.0 && participants > groups {

@@ -179,9 +179,6 @@ impl Measured {
         let regions = RegionTimes::all(point, &report.nodes);
         let events = control.events(&plan.events);
         let mut recording = report.take_recording(control)?;
-        if let Some((timeline, system)) = recording.timeline.as_mut().zip(report.system.as_mut()) {
-            timeline.waits.append(&mut system.shard_waits);
-        }
         let timeline = recording.timeline.as_deref_mut();
         let fault_reports = timeline.map(|timeline| report.faults(point, plan, window, timeline, &events));
         let trace = report.take_trace();
@@ -207,7 +204,7 @@ impl Measured {
             groups_led: replicas.iter().map(|node| node.groups_led).collect(),
             log_writes: timings.log_writes,
             lateness: packet_lateness.unwrap_or(timings.lateness),
-            staleness: timings.staleness.map(|staleness| *staleness),
+            staleness: timings.staleness.map(|it| *it).or_else(|| report.system.as_mut()?.staleness.take()),
             faults: fault_reports.unwrap_or_default(),
             // Each node has a virtual core of its own.
             cores: usize::MAX,

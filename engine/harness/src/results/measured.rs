@@ -38,6 +38,7 @@ impl PointRecord {
             completed_per_s: tally.completed as f64 * 1e9 / measured.window_ns as f64,
             commands: tally.intended,
             errors: tally.unanswered,
+            failed_attempts: (tally.retried_errors > 0).then_some(tally.unanswered + tally.retried_errors),
             availability: availability(point, measured),
             shed: measured.shed(point),
             late: tally.late,
@@ -127,7 +128,7 @@ impl StorageStats {
 /// weighs as much as the time that it took, and the time of a client that is down is lost. An error of a system blocks nobody.
 fn availability(point: &Point, measured: &Measured) -> Option<f64> {
     let Recording { tally, response, .. } = &measured.recording;
-    if measured.server_error().is_some() {
+    if measured.server_error().is_some() || !point.load.retries && tally.intended > 0 {
         return Some(1.0 - tally.unanswered as f64 / tally.intended as f64);
     }
     let timeout = point.load.timeout.or(point.sheds().then_some(Duration::MAX)).filter(|_| tally.intended > 0)?;

@@ -13,6 +13,7 @@ pub mod migrate;
 mod operations;
 mod parts;
 mod percentiles;
+mod phases;
 mod point;
 mod point_warning;
 mod record;

@@ -2,11 +2,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use quorumbench_config::spec::ProtocolName;
 use quorumbench_config::spec::metrics::Metric;
+use quorumbench_config::spec::{Point, ProtocolName};
 use quorumbench_machines::host::Interference;
 use quorumbench_machines::host::instructions::Instructions;
-use quorumbench_node::measure::{BIN_NS, Effect, INTERVAL_NS, Outage, Recording, SLICE_NS, Timeline};
+use quorumbench_node::measure::{
+    BIN_NS, Effect, INTERVAL_NS, OperationRecording, Outage, Recording, SLICE_NS, Timeline,
+};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value as Json};
@@ -16,6 +18,7 @@ use super::counters::OwnCount;
 use super::operations::ByOperation;
 use super::parts::{FamilyParts, or_default};
 use super::percentiles::Percentiles;
+use super::phases::Phases;
 use super::point::{
     Baseline, CommandCost, EventLine, FaultLine, Histograms, Leaders, LinkStats, Polling, StorageStats, axis_text,
 };
@@ -53,6 +56,9 @@ pub struct PointRecord {
     pub commands: u64,
     /// The part of `commands` that was never answered. The time until each was given up is in the histograms.
     pub errors: u64,
+    /// `errors`, and the errors of a system after which a command was sent again; absent without the latter.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub failed_attempts: Option<u64>,
     /// Share of `commands` that were answered within `load.timeout`, and not shed; absent without either limit. In a closed loop,
     /// each weighs as much as the time that it took.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -82,7 +88,7 @@ pub struct PointRecord {
     /// From the intended to the actual send: the generator's own delay.
     pub send_lag_ns: Percentiles,
     /// From a write's acceptance at one replica to its merge at another, for each write of the window and each other
-    /// replica. Only replicas that merge have it.
+    /// replica. For a system whose replicas serve the reads, from the acknowledgement of a sampled write until a replica returns it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub staleness_ns: Option<Percentiles>,
     /// Share of these merges that happened before the point ended. The others are missing from `staleness_ns`.
@@ -142,6 +148,9 @@ pub struct PointRecord {
     /// Answers over time; absent without faults.
     #[serde(default, deserialize_with = "or_default", skip_serializing_if = "Option::is_none")]
     pub timeline: Option<Steps>,
+    /// The commands before, during and after the faults; absent without `timeline`, and in older lines.
+    #[serde(default, deserialize_with = "or_default", skip_serializing_if = "Option::is_none")]
+    pub phases: Option<Phases>,
     /// Instructions for a command, counted once for all repetitions; absent without `run.instructions`.
     #[serde(default, deserialize_with = "or_default", skip_serializing_if = "Option::is_none")]
     pub instructions: Option<Instructions>,
@@ -220,14 +229,21 @@ pub struct Steps {
     pub completed: Vec<u64>,
     /// The p99 of their response times, to two digits; null without any.
     pub p99_ns: Vec<Option<u64>>,
+    /// The longest wait of a command that was due in each step; 0 for a usual one. Absent in older lines.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub longest_wait_ns: Vec<u64>,
+    /// The attempts that failed in each step; absent without any.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub errors: Vec<u64>,
 }
 
 impl PointRecord {
     /// Adds the effects of the faults, and the responses over time, if the point recorded them.
-    pub fn add_timeline(&mut self, recording: &Recording) {
+    pub fn add_timeline(&mut self, point: &Point, recording: &Recording, operations: Option<&OperationRecording>) {
         if let Some(timeline) = recording.timeline.as_deref() {
             self.effects.clone_from(&timeline.effects);
             self.timeline = Some(Steps::of(self, timeline));
+            self.phases = Some(Phases::of(point, &self.faults, self.window_ns, timeline, operations));
         }
     }
 
@@ -283,6 +299,18 @@ impl Steps {
             steps.completed.push(bins.iter().map(|bin| u64::from(bin.completed)).sum());
             steps.p99_ns.push(timeline.p99((from / SLICE_NS) as usize..until.div_ceil(SLICE_NS) as usize));
             from = until;
+        }
+        let last = steps.until_ns.len().saturating_sub(1);
+        let step_at = |at_ns: u64| steps.until_ns.partition_point(|&until_ns| until_ns <= at_ns).min(last);
+        steps.longest_wait_ns = vec![0; last + 1];
+        for commands in &timeline.setbacks.commands {
+            let longest_ns = &mut steps.longest_wait_ns[step_at(commands.due_ns)];
+            *longest_ns = commands.wait_ns().max(*longest_ns);
+        }
+        // The commands that are given up after the window belong to none of its steps.
+        for (at_ns, count) in timeline.setbacks.failed_attempts().filter(|&(at_ns, _)| at_ns < result.window_ns) {
+            steps.errors.resize(last + 1, 0);
+            steps.errors[step_at(at_ns)] += count;
         }
         steps
     }

@@ -49,6 +49,8 @@ pub(super) struct InFlightBatch {
     pub(super) refused: bool,
     /// The number of copies that were refused.
     pub(super) refusals: u8,
+    /// The number of errors with which a system has answered it.
+    pub(super) errors: u8,
     pub(super) copies: Copies,
     /// The index of the first command, counted over all commands of the client.
     first_command: u64,
@@ -105,6 +107,7 @@ impl InFlightBatch {
             redirects: 0,
             refused: false,
             refusals: 0,
+            errors: 0,
             copies: Copies::One,
             first_command: 0,
         }

@@ -27,6 +27,7 @@ use crate::replica::trace::digest;
 use crate::settings::OperationKind;
 
 mod bursts;
+mod errors;
 mod held;
 mod inquiries;
 mod kinds;
@@ -399,7 +400,7 @@ impl GroupSession {
                 if let Some(probe) = LeaderProbe::read(LeaderProbe::CLAIM, &frame.head) {
                     self.on_claim(now, frame.head.from, probe, shared);
                 } else if let Some(error) = ErrorReply::read(&frame.head) {
-                    self.on_error(now, error, shared);
+                    self.on_error(now, error, &frame.body, shared);
                 }
             }
         }

@@ -67,6 +67,7 @@ pub struct Client {
     operations: Option<Box<OperationRecording>>,
     /// Keep a timeline of the window.
     timeline: bool,
+    region: Option<usize>,
     /// Live counters of this client, if the run displays them.
     slot: Option<Arc<Slot>>,
     /// The source of all commands, if a family has its own.
@@ -147,6 +148,7 @@ impl Client {
             due: VecDeque::new(),
             full: false,
             timeline: false,
+            region: None,
             slot: None,
             workload: None,
             reserve,
@@ -239,6 +241,11 @@ impl Client {
         self.shared.sheds = true;
     }
 
+    /// Lets each batch fail that would be sent again. It still follows a redirect to a known leader.
+    pub fn never_retry(&mut self) {
+        self.shared.retries = false;
+    }
+
     /// Adds the fate of each batch to the timeline.
     pub fn keep_fates(&mut self) {
         self.shared.keeps_fates = true;
@@ -292,9 +299,9 @@ impl Client {
         self.sessions.iter_mut().for_each(|session| session.keep_trace(&self.shared.options));
     }
 
-    /// Keeps a timeline of the window. Call this before [`start`](Self::start).
-    pub fn keep_timeline(&mut self) {
-        self.timeline = true;
+    /// Keeps a timeline of the window, for a client in this region. Call this before [`start`](Self::start).
+    pub fn keep_timeline(&mut self, region: Option<usize>) {
+        (self.timeline, self.region) = (true, region);
     }
 
     /// Also counts in `slot`, for live display. Call this before [`start`](Self::start).
@@ -399,7 +406,7 @@ impl Client {
         let mut recorder = Recorder::new(window).showing(self.slot.take());
         recorder.operations = self.operations.take();
         let recorder = if matches!(pace, Pace::Closed { .. }) { recorder.of_closed_loop() } else { recorder };
-        let recorder = Box::new(if self.timeline { recorder.with_timeline() } else { recorder });
+        let recorder = Box::new(if self.timeline { recorder.with_timeline(self.region) } else { recorder });
         self.shared.stage = Stage::Loading { pace, recorder, window, give_up_at };
         self.keep_distance();
     }

@@ -54,6 +54,8 @@ pub struct Shared {
     longest_gap_ns: u64,
     /// True if a batch fails that its leader turns away. Otherwise it is sent again.
     pub(super) sheds: bool,
+    /// False if a batch fails in place of being sent again.
+    pub(super) retries: bool,
     /// The source of all commands, in place of the sessions' streams.
     pub(super) planner: Option<Box<Planner>>,
     /// The bytes of each value, if the kinds of the streams' commands are recorded.
@@ -96,6 +98,7 @@ impl Shared {
             responded_at: None,
             longest_gap_ns: 0,
             sheds: false,
+            retries: true,
             planner: None,
             value_bytes: None,
         }

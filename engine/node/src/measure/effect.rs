@@ -8,6 +8,9 @@ use serde::{Deserialize, Serialize};
 pub struct Effect {
     /// The longest outage that the fault began, whatever other faults happened in it; null without any.
     pub outage: Option<Outage>,
+    /// The commands that the fault affected; absent without any, and in older lines.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub disturbance: Option<Disturbance>,
     /// The longest outage of the clients on the small side of a split, which `outage` leaves out; null without any.
     pub cut_off: Option<Outage>,
     /// True if the killed leader ended the outage when it was restarted, and no other replica had taken over. The outage is then
@@ -50,7 +53,33 @@ impl Effect {
     }
 }
 
-/// An unusually long time in which a client waited in vain for its writes, or for its reads, of one consensus group.
+/// The commands that a fault affected: those that had an error, failed, or waited for `threshold_ns` or longer.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct Disturbance {
+    /// The time at which the first of them was due, in nanoseconds from the start of the window.
+    pub at_ns: u64,
+    /// The time at which the last of them ended, or else the end of the window.
+    pub until_ns: u64,
+    /// All commands that were due between those times.
+    pub commands: u64,
+    pub affected: u64,
+    /// Twice the usual p99, and at least 25 ms.
+    pub threshold_ns: u64,
+    pub longest_wait_ns: u64,
+    /// Commands that never succeeded, those that a leader shed included.
+    pub failed_commands: u64,
+    /// The failed attempts by kind, the most frequent first. Each failed command has at least one.
+    pub errors: Vec<ErrorCount>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct ErrorCount {
+    /// The first error of this kind.
+    pub text: String,
+    pub count: u64,
+}
+
+/// An unusually long time in which the cluster served none of a client's commands, or none of those for some keys or members.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Outage {
     /// The start, in nanoseconds from that of the window.

@@ -80,7 +80,7 @@ mod tests {
     #[test]
     fn a_client_that_learns_late_of_an_early_close_loses_no_command() {
         let window = |until| Window { from: Nanos(0), until: Nanos(until) };
-        let mut recorder = Recorder::new(window(10 * INTERVAL_NS)).with_timeline();
+        let mut recorder = Recorder::new(window(10 * INTERVAL_NS)).with_timeline(None);
         for at in [1, INTERVAL_NS + 1, 2 * INTERVAL_NS + 1].map(Nanos) {
             recorder.sent(at, 1);
             recorder.answered(at, at, 1);

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use hdrhistogram::Histogram;
 use quorumbench_protocols::{Nanos, NodeId};
+use rustc_hash::FxHashMap;
 use serde::{Deserialize, Serialize};
 
 use crate::load::samples::Samples;
@@ -20,6 +21,8 @@ pub mod live;
 mod operations;
 mod packed;
 mod samples;
+mod setbacks;
+mod slices;
 mod staleness;
 mod timeline;
 pub mod transactions;
@@ -28,7 +31,7 @@ mod waits;
 mod window;
 
 pub use answers::Answers;
-pub use effect::{Effect, Outage};
+pub use effect::{Disturbance, Effect, ErrorCount, Outage};
 pub use fates::{Ending, Fate};
 use histograms::add;
 pub use histograms::{LONGEST_NS, histogram};
@@ -38,8 +41,10 @@ use intervals::merge_intervals;
 pub use operations::{KindTimes, OperationRecording, OutcomeCounts};
 pub(crate) use packed::Packed;
 pub use samples::ClientTimes;
+pub use setbacks::{AffectedCommands, CommandOutcome, FailedAttempts, Setbacks};
+pub use slices::{SLICE_NS, Slices};
 pub use staleness::Staleness;
-pub use timeline::{BIN_NS, SLICE_NS, Timeline};
+pub use timeline::{BIN_NS, Timeline};
 
 pub use transactions::{TransactionCounts, TransactionRecording};
 pub use waits::{MIN_WAIT_NS, Stream, Wait, WaitTimer};
@@ -72,6 +77,10 @@ pub struct Recorder {
     in_flight_since: Nanos,
     /// Answers in the window that were not taken yet.
     answers: Answers,
+    /// The number of commands in flight that have had an error, by their intended time. Only a timeline needs them.
+    retried: FxHashMap<Nanos, u64>,
+    /// The shortest response time so far, likewise.
+    shortest_ns: u64,
     /// Live counters, which also cover the time outside the window.
     slot: Option<Arc<Slot>>,
     /// Measurements of transactions, which the client adds at its end.
@@ -92,6 +101,8 @@ pub struct Tally {
     pub completed: u64,
     /// Commands intended in the window and never answered.
     pub unanswered: u64,
+    /// Errors of a system after which a command that was intended in the window was not given up.
+    pub retried_errors: u64,
     /// Batches sent again.
     pub resent: u64,
     /// Commands that were due and had to wait because too many were in flight.
@@ -126,6 +137,8 @@ impl Recorder {
             in_flight: 0,
             in_flight_since: window.from,
             answers: Answers::default(),
+            retried: FxHashMap::default(),
+            shortest_ns: LONGEST_NS,
             slot: None,
             transactions: None,
             samples: Samples::default(),
@@ -145,11 +158,17 @@ impl Recorder {
         Self { closed_loop: true, ..self }
     }
 
-    /// Also keeps a timeline.
+    /// Also keeps the timeline of a client in this region.
     #[must_use]
-    pub(crate) fn with_timeline(mut self) -> Self {
-        self.past.timeline = Some(Box::new(Timeline::part(self.window)));
+    pub(crate) fn with_timeline(mut self, region: Option<usize>) -> Self {
+        self.past.timeline = Some(self.new_timeline(region));
         self
+    }
+
+    fn new_timeline(&self, region: Option<usize>) -> Box<Timeline> {
+        let mut timeline = Box::new(Timeline::part(self.window));
+        timeline.region = region;
+        timeline
     }
 
     /// Records that commands were sent.
@@ -201,6 +220,15 @@ impl Recorder {
     /// Records all times of commands but their service time. Returns the number of those that count.
     #[inline]
     pub fn responded(&mut self, now: Nanos, intended: Nanos, sent: Nanos, held_ns: u64, commands: u64) -> u64 {
+        let counted = self.record_times(now, intended, sent, held_ns, commands);
+        if counted > 0 && self.past.timeline.is_some() {
+            self.record_outcome(now, intended, commands, CommandOutcome::Slow);
+        }
+        counted
+    }
+
+    #[inline]
+    fn record_times(&mut self, now: Nanos, intended: Nanos, sent: Nanos, held_ns: u64, commands: u64) -> u64 {
         if let Some(slot) = &self.slot {
             slot.took(now.saturating_since(intended), commands);
         }
@@ -215,6 +243,42 @@ impl Recorder {
             timeline.was_due(intended, commands);
         }
         commands
+    }
+
+    /// Adds commands that end now to the timeline's setbacks, unless they have succeeded quickly and without an error.
+    #[inline(never)]
+    fn record_outcome(&mut self, now: Nanos, intended: Nanos, commands: u64, outcome: CommandOutcome) {
+        let Some(timeline) = &mut self.past.timeline else { return };
+        let waiting = if self.retried.is_empty() { 0 } else { self.retried.remove(&intended).unwrap_or(0) };
+        if waiting > commands {
+            self.retried.insert(intended, waiting - commands);
+        }
+        let has_succeeded = outcome == CommandOutcome::Slow;
+        let wait_ns = now.saturating_since(intended);
+        if has_succeeded && waiting == 0 {
+            self.shortest_ns = self.shortest_ns.min(wait_ns);
+            if wait_ns < MIN_WAIT_NS.max(2 * self.shortest_ns) {
+                return;
+            }
+        }
+        let outcome = if has_succeeded && waiting > 0 { CommandOutcome::Retried } else { outcome };
+        let [due_ns, ended_ns] = [intended, now].map(|at| at.saturating_since(self.window.from));
+        timeline.setbacks.add(AffectedCommands { due_ns, ended_ns, count: commands as u32, outcome });
+    }
+
+    /// Records an error of commands. `nth` counts their errors from 1, and is `None` if they are given up for this one.
+    pub(crate) fn got_error(&mut self, now: Nanos, intended: Nanos, commands: u64, text: &str, nth: Option<u8>) {
+        if !self.counts(now, intended) {
+            return;
+        }
+        self.tally.retried_errors += nth.map_or(0, |_| commands);
+        let Some(timeline) = &mut self.past.timeline else { return };
+        if nth == Some(1) {
+            *self.retried.entry(intended).or_default() += commands;
+        }
+        let [due_ns, at_ns] = [intended, now].map(|at| at.saturating_since(self.window.from));
+        let attempts = FailedAttempts { due_ns, at_ns, count: commands as u32, is_final: nth.is_none() };
+        timeline.setbacks.add_error(text, attempts);
     }
 
     pub(crate) fn longest_response_ns(&self) -> u64 {
@@ -233,6 +297,9 @@ impl Recorder {
         let counts = self.counts(now, intended);
         if let Some(operations) = self.operations.as_mut().filter(|_| counts) {
             operations.took(kind, now.saturating_since(intended), commands, is_error);
+            if let Some(timeline) = self.past.timeline.as_mut().filter(|_| operations.records(kind)) {
+                timeline.took_as(kind, now, now.saturating_since(intended), commands);
+            }
         }
     }
 
@@ -269,7 +336,9 @@ impl Recorder {
             }
             self.tally.unanswered += commands;
             self.close_intervals(now);
-            self.took(now, intended, sent, commands);
+            self.record_times(now, intended, sent, 0, commands);
+            self.served(now, sent, commands);
+            self.record_outcome(now, intended, commands, CommandOutcome::Failed);
         }
     }
 
@@ -282,6 +351,7 @@ impl Recorder {
         }
         if self.counts(now, intended) {
             self.tally.intended += commands;
+            self.record_outcome(now, intended, commands, CommandOutcome::Shed);
         }
     }
 
@@ -351,7 +421,7 @@ impl Recorder {
         if self.past.intervals.is_empty() {
             return None;
         }
-        let timeline = self.past.timeline.as_ref().map(|_| Box::new(Timeline::part(self.window)));
+        let timeline = self.past.timeline.as_ref().map(|timeline| self.new_timeline(timeline.region));
         let next = Past { first: self.closed(), timeline, ..Past::default() };
         Some(std::mem::replace(&mut self.past, next))
     }
@@ -468,6 +538,7 @@ impl Recording {
         mine.intended += theirs.intended;
         mine.completed += theirs.completed;
         mine.unanswered += theirs.unanswered;
+        mine.retried_errors += theirs.retried_errors;
         mine.resent += theirs.resent;
         mine.late += theirs.late;
         mine.in_flight_ns += theirs.in_flight_ns;

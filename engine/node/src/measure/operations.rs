@@ -47,6 +47,11 @@ impl OperationRecording {
         Self { shares, usual, others, outcomes: OutcomeCounts::default(), groups: vec![0; groups.into()], undrawn: 0 }
     }
 
+    /// Returns the most frequent kind.
+    pub const fn usual(&self) -> OperationKind {
+        self.usual
+    }
+
     /// Returns whether the times of a kind must be recorded.
     #[inline]
     pub fn records(&self, kind: OperationKind) -> bool {

@@ -3,13 +3,12 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::ops::Range;
 
-use hdrhistogram::Histogram;
 use quorumbench_protocols::Nanos;
 use serde::{Deserialize, Serialize};
 
 use super::fates::Fate;
-use super::packed::Buckets;
-use super::{Effect, LONGEST_NS, Outage, Wait, Window};
+use super::{Effect, Outage, SLICE_NS, Setbacks, Slices, Wait, Window};
+use crate::settings::OperationKind;
 
 /// Completions over a window, of one client or of all.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -22,12 +21,14 @@ pub struct Timeline {
     first_due: usize,
     /// Commands that were meant to be sent in each millisecond, once they are answered or given up.
     due: VecDeque<u32>,
-    /// Response times for each slice before the current one.
-    slices: BTreeMap<usize, Buckets>,
-    current_slice: usize,
-    /// Response times of `current_slice`.
-    #[serde(with = "super::v2")]
-    current: Histogram<u64>,
+    pub times: Slices,
+    /// The region of the one client whose timeline this is, as the first node there; `None` without regions.
+    pub(super) region: Option<usize>,
+    /// The response times in each region, once timelines are merged.
+    pub by_region: BTreeMap<usize, Slices>,
+    /// The response times of each kind of operation but the most frequent one.
+    pub by_kind: BTreeMap<OperationKind, Slices>,
+    pub setbacks: Setbacks,
     /// Times at which a batch timed out without an answer, with the number of its commands.
     unknown: Vec<(Nanos, u32)>,
     /// Times at which a batch was first sent again, with the number of its commands.
@@ -55,8 +56,6 @@ pub struct Bin {
 
 /// The length of a bin of the timeline.
 pub const BIN_NS: u64 = 1_000_000;
-/// The length of the slices for which response times are kept.
-pub const SLICE_NS: u64 = 50_000_000;
 
 impl Timeline {
     /// Creates an empty timeline.
@@ -73,9 +72,11 @@ impl Timeline {
             bins: Vec::new(),
             first_due: 0,
             due: VecDeque::new(),
-            slices: BTreeMap::new(),
-            current_slice: 0,
-            current: coarse(),
+            times: Slices::default(),
+            region: None,
+            by_region: BTreeMap::new(),
+            by_kind: BTreeMap::new(),
+            setbacks: Setbacks::default(),
             unknown: Vec::new(),
             resent: Vec::new(),
             fates: Vec::new(),
@@ -115,23 +116,25 @@ impl Timeline {
         bin.completed = bin.completed.saturating_add(commands as u32);
     }
 
-    /// Records the response time of commands answered now.
+    /// Records the response time of commands that end now.
     pub fn took(&mut self, now: Nanos, response_ns: u64, commands: u64) {
-        if !self.window.contains(now) {
-            return;
-        }
-        let slice = (now.saturating_since(self.window.from) / SLICE_NS) as usize;
-        if slice != self.current_slice {
-            let over = Buckets::of(&self.current);
-            self.add_to_slice(self.current_slice, &over);
-            self.current.reset();
-            self.current_slice = slice;
-        }
-        self.current.saturating_record_n(response_ns, commands);
+        self.times.record(self.slice_at(now), response_ns, commands);
+    }
+
+    /// Records the kind of those commands.
+    pub(super) fn took_as(&mut self, kind: OperationKind, now: Nanos, response_ns: u64, commands: u64) {
+        let slice = self.slice_at(now);
+        self.by_kind.entry(kind).or_default().record(slice, response_ns, commands);
+    }
+
+    /// Returns the slice of a time. All times after the window have the slice after its last one.
+    fn slice_at(&self, now: Nanos) -> usize {
+        let after = self.window.length_ns().div_ceil(SLICE_NS);
+        (if now < self.window.until { now.saturating_since(self.window.from) / SLICE_NS } else { after }) as usize
     }
 
     /// Records commands by the time at which they were meant to be sent.
-    pub(crate) fn was_due(&mut self, intended: Nanos, commands: u64) {
+    pub fn was_due(&mut self, intended: Nanos, commands: u64) {
         if self.window.contains(intended) {
             self.add_due((intended.saturating_since(self.window.from) / BIN_NS) as usize, commands as u32);
         }
@@ -148,11 +151,6 @@ impl Timeline {
         let index = bin - self.first_due;
         self.due.resize(self.due.len().max(index + 1), 0);
         self.due[index] = self.due[index].saturating_add(commands);
-    }
-
-    fn add_to_slice(&mut self, slice: usize, times: &Buckets) {
-        let sum = self.slices.entry(slice).or_default();
-        *sum = sum.merged(times);
     }
 
     /// Records a batch that was neither answered nor refused in time. Call this once for each batch.
@@ -181,8 +179,12 @@ impl Timeline {
             }
         }
         (other.first_due..).zip(&other.due).for_each(|(bin, &commands)| self.add_due(bin, commands));
-        other.slices.iter().for_each(|(&slice, times)| self.add_to_slice(slice, times));
-        self.add_to_slice(other.current_slice, &Buckets::of(&other.current));
+        self.times.merge(&other.times);
+        for (region, times) in other.by_region.iter().chain(other.region.iter().zip([&other.times])) {
+            self.by_region.entry(*region).or_default().merge(times);
+        }
+        other.by_kind.iter().for_each(|(&kind, times)| self.by_kind.entry(kind).or_default().merge(times));
+        self.setbacks.merge(&other.setbacks);
         self.unknown.extend(&other.unknown);
         self.resent.extend(&other.resent);
         self.fates.extend(&other.fates);
@@ -199,12 +201,6 @@ impl Timeline {
         bin.checked_sub(self.first_due).and_then(|index| self.due.get(index)).copied().unwrap_or_default()
     }
 
-    /// Counts the commands that ended in a slice of a whole timeline: those that took longer than `limit_ns`, and all.
-    pub fn slower_than(&self, slice: usize, limit_ns: u64) -> (u64, u64) {
-        let buckets = self.slices.get(&slice).into_iter().flat_map(Buckets::iter);
-        buckets.fold((0, 0), |(slow, all), (ns, count)| (slow + if ns > limit_ns { count } else { 0 }, all + count))
-    }
-
     /// Returns the time from the last answer before a millisecond without any to the next, or to the edges of the window.
     pub fn gap_around(&self, at_ns: u64) -> Range<u64> {
         let (before, after) = self.bins.split_at((at_ns / BIN_NS) as usize);
@@ -216,11 +212,7 @@ impl Timeline {
 
     /// The 99th percentile of the response times in these slices; `None` if nothing was answered.
     pub fn p99(&self, slices: Range<usize>) -> Option<u64> {
-        let mut sum = coarse();
-        self.slices.range(slices.clone()).for_each(|(_, times)| times.add_to(&mut sum));
-        if slices.contains(&self.current_slice) {
-            sum.add(&self.current).expect("all slices have the same bounds");
-        }
+        let sum = self.times.sum(slices);
         (!sum.is_empty()).then(|| sum.value_at_quantile(0.99))
     }
 
@@ -237,11 +229,6 @@ impl Timeline {
 
 fn sum_in(counts: &[(Nanos, u32)], from: Nanos, until: Nanos) -> u64 {
     counts.iter().filter(|&&(at, _)| from <= at && at < until).map(|&(_, count)| u64::from(count)).sum()
-}
-
-/// Creates a histogram of microseconds with two digits: precise enough to see a doubling, and small, because there are many.
-fn coarse() -> Histogram<u64> {
-    Histogram::new_with_bounds(1024, LONGEST_NS, 2).expect("constant bounds are valid")
 }
 
 #[cfg(test)]

@@ -4,6 +4,7 @@ use quorumbench_config::spec::{OperationKind, Point, Run};
 use rustc_hash::FxHashMap;
 
 use super::log::LoggedWrites;
+use super::pool::most_connections;
 use crate::info::SystemInfo;
 
 /// The paths of a point's keys.
@@ -134,7 +135,7 @@ impl Growth {
             memory_bytes: info.memory.estimate(keys, writes, value_bytes),
         });
         let pooled = info.facts.connections_key.and_then(|key| point.settings.count(key).ok());
-        let of_clients = pooled.map_or(point.load.clients, |count| count as usize);
+        let of_clients = pooled.map_or(point.load.clients, most_connections);
         Self {
             keys,
             has_inserts: point.shares().of(OperationKind::Insert) > 0.0,

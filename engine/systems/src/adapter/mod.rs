@@ -32,7 +32,7 @@ pub(crate) mod memory;
 pub(crate) mod pool;
 pub(crate) mod router;
 pub(crate) mod secret;
-mod stream;
+pub(crate) mod stream;
 pub(crate) mod tls;
 pub(crate) mod topology;
 pub(crate) mod values;
@@ -165,7 +165,7 @@ pub enum SystemReply {
     Unknown(String),
     /// The request can never succeed. The run ends with this message.
     Failed(String),
-    /// Like `Unknown`, but no error of the system, so the request is sent again at once. The member has closed a connection that was kept
+    /// Like `Unknown`, but no failure of the system, so the request is sent again at once. The member has closed a connection that was kept
     /// open, as it may at any time, or the time that it has asked to wait is over.
     Retry(String),
     /// The key that was to be created is there already.

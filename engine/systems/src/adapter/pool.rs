@@ -18,7 +18,7 @@ use rustix::event::{PollFd, PollFlags, Timespec};
 use rustix::io::Errno;
 
 use super::address::MemberAddress;
-use super::stream::Stream;
+use super::stream::{Stream, error_text};
 use super::{SystemReply, SystemRequest, SystemSession};
 
 pub(crate) type NewSession = Box<dyn Fn() -> Box<dyn SystemSession>>;
@@ -31,6 +31,10 @@ pub(crate) struct PoolSize {
     /// True to open all before taking requests; it is then an error if the member accepts fewer. Otherwise the pool opens one, and
     /// more while requests wait.
     pub(crate) opens_at_once: bool,
+    /// True if a connection is opened for one request, and closed after its reply.
+    pub(crate) is_fresh: bool,
+    /// True if a request is refused when its connection cannot be opened. Otherwise it waits for another.
+    pub(crate) fails_fast: bool,
     /// The setting of `connections`, for messages.
     pub(crate) key: &'static str,
 }
@@ -351,8 +355,8 @@ impl Pool {
             // A server may close a connection that it has kept open, just as a request is on its way (RFC 9112, section 9.5).
             let reply = if is_reused { SystemReply::Retry } else { SystemReply::Unknown };
             let lost = self.close(index);
-            self.replies.extend(lost.into_iter().map(|id| (id, reply(error.to_string()))));
-        } else if slot.stream.is_ready() {
+            self.replies.extend(lost.into_iter().map(|id| (id, reply(error_text(&error)))));
+        } else if slot.stream.is_ready() && !(self.size.is_fresh && is_reused) {
             self.offer(index);
         } else if slot.open.is_empty() {
             self.close(index);
@@ -413,8 +417,10 @@ impl Pool {
 
     fn end_greeting(&mut self, index: usize, stays_open: bool) -> io::Result<()> {
         self.greeting.retain(|&(_, greeting)| greeting != index);
-        if stays_open {
-            self.slots[index].iter_mut().for_each(|slot| slot.is_reused = true);
+        if stays_open && self.size.is_fresh && self.waiting.is_empty() {
+            self.close(index);
+        } else if stays_open {
+            self.slots[index].iter_mut().for_each(|slot| slot.is_reused = !self.size.is_fresh);
             self.offer(index);
         } else {
             self.close(index);
@@ -427,7 +433,7 @@ impl Pool {
             self.max_opening = (self.opened_at.elapsed().as_millis() as usize).clamp(MIN_OPENING, MAX_OPENING);
         }
         // Without keep-alive, a greeting would use up its connection.
-        self.accepted = if stays_open { self.accepted + 1 } else { self.size.connections };
+        self.accepted = if stays_open && !self.size.is_fresh { self.accepted + 1 } else { self.size.connections };
         self.rejections = 0;
         self.is_filling &= self.accepted < self.size.connections;
         Ok(())
@@ -436,6 +442,14 @@ impl Pool {
     /// Handles a new connection that the member has closed, as servers do above their limit of connections.
     fn on_rejection(&mut self, error: Option<io::Error>) -> io::Result<()> {
         self.rejections += 1;
+        if self.size.is_fresh
+            && self.size.fails_fast
+            && let Some((id, _)) = self.waiting.pop_front()
+        {
+            let why = error.as_ref().map_or_else(|| "it closed a new connection".into(), error_text);
+            self.replies.push((id, SystemReply::Refused(why)));
+            return Ok(());
+        }
         self.grows_at = Instant::now() + REJECTION_PAUSE;
         let open = self.open_count() - self.greeting.len() - self.connecting.len();
         if open == 0 {
@@ -499,9 +513,23 @@ fn of_our_shortage(error: io::Error, key: &str) -> io::Error {
         _ => return error,
     };
     let message = format!("cannot open a connection: {error}; lower the setting `{key}`, or {remedy}");
-    io::Error::new(ErrorKind::PermissionDenied, message)
+    io::Error::new(ErrorKind::PermissionDenied, Shortage(message))
 }
 
+#[derive(Debug, thiserror::Error)]
+#[error("{0}")]
+struct Shortage(String);
+
+pub(crate) fn is_our_shortage(error: &io::Error) -> bool {
+    error.get_ref().is_some_and(<dyn std::error::Error + Send + Sync>::is::<Shortage>)
+}
+
+/// Returns the most connections that are open at a time, for the size of a pool. With 0, each command opens one.
+pub(crate) const fn most_connections(size: u64) -> usize {
+    if size == 0 { MAX_FRESH_CONNECTIONS } else { size as usize }
+}
+
+const MAX_FRESH_CONNECTIONS: usize = 32;
 /// Fits the backlog of Python's servers, which is 5.
 const MIN_OPENING: usize = 4;
 const MAX_OPENING: usize = 64;

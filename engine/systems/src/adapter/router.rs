@@ -16,7 +16,8 @@ use rustix::event::epoll::{self, EventData, EventFlags};
 use rustix::event::{PollFd, PollFlags};
 
 use super::address::MemberAddress;
-use super::pool::{NewSession, OwnedRequest, Pool, PoolSize, wait_for_events};
+use super::pool::{NewSession, OwnedRequest, Pool, PoolSize, is_our_shortage, wait_for_events};
+use super::stream::error_text;
 use super::topology::{Directory, Routes, SLOTS, slot_of};
 use super::{MemberStatus, SystemReply, SystemRequest};
 use crate::described::encoding::put_key;
@@ -265,11 +266,17 @@ impl Router {
             self.on_reply(id, reply);
         }
         match turned {
+            Err(error) if is_our_shortage(&error) => return Err(error),
             Err(error) if error.kind() == ErrorKind::PermissionDenied => {
                 let name = &self.routes.nodes[&self.targets[index].name].address.name;
                 return Err(io::Error::new(error.kind(), format!("{name}: {error}")));
             }
-            Err(error) => self.close(index, &SystemReply::Unknown(error.to_string())),
+            Err(error) => {
+                self.close(index, &SystemReply::Unknown(error_text(&error)));
+                if self.size.fails_fast {
+                    self.refuse_parked(index, &error_text(&error));
+                }
+            }
             Ok(()) if has_opened => self.dispatch_parked(),
             Ok(()) => {}
         }
@@ -291,6 +298,15 @@ impl Router {
         if self.open.remove(&id).is_some() {
             self.replies.push((id, reply));
         }
+    }
+
+    /// Refuses the requests that wait for a target which cannot be reached.
+    fn refuse_parked(&mut self, target: usize, why: &str) {
+        let is_parked = |open: &OpenRequest| open.target.is_none();
+        let owner = |open: &OpenRequest| open.asked.or(self.owners[usize::from(open.slot)]);
+        let refused = self.open.extract_if(|_, open| is_parked(open) && owner(open) == Some(target));
+        self.replies.extend(refused.map(|(id, _)| (id, SystemReply::Refused(why.into()))));
+        self.parked.retain(|id| self.open.contains_key(id));
     }
 
     /// Closes the pool of a target. The requests that it has sent get this reply, and the others are parked.

@@ -208,6 +208,11 @@ impl Drop for Stream {
     }
 }
 
+/// Returns the words for an error of a connection, without its number.
+pub(crate) fn error_text(error: &io::Error) -> String {
+    if error.raw_os_error().is_some() { error.kind().to_string() } else { error.to_string() }
+}
+
 fn unless_blocked(result: io::Result<()>) -> io::Result<()> {
     match result {
         Err(error) if matches!(error.kind(), ErrorKind::WouldBlock | ErrorKind::Interrupted) => Ok(()),

@@ -53,17 +53,6 @@ impl Directory {
         self.0.lock().clone()
     }
 
-    /// Numbers the primaries, and returns the number of each slot's.
-    pub(crate) fn shards(&self) -> Vec<usize> {
-        let (routes, mut numbers) = (self.routes(), BTreeMap::new());
-        let mut shards = vec![0; SLOTS.into()];
-        for (slots, name) in &routes.owners {
-            let next = numbers.len();
-            shards[usize::from(*slots.start())..=usize::from(*slots.end())].fill(*numbers.entry(name).or_insert(next));
-        }
-        shards
-    }
-
     /// Lists the primaries that are not among the endpoints.
     pub(crate) fn further_owners(&self) -> Vec<MemberAddress> {
         let routes = self.routes();

@@ -12,6 +12,7 @@ use quorumbench_protocols::Nanos;
 
 use super::promotions::Promotions;
 use crate::adapter::MemberStatus;
+use crate::adapter::stream::error_text;
 
 /// The news of all endpoints.
 #[derive(Debug)]
@@ -167,8 +168,7 @@ impl StatusBoard {
         match (&self.members[endpoint].error, open) {
             // A member without a leader refuses some questions, and is there all the same.
             (Some(error), None) if error.kind() != ErrorKind::Other => {
-                let cause = if error.raw_os_error().is_some() { error.kind().to_string() } else { error.to_string() };
-                self.absences.push(Absence { endpoint, from, until: None, cause });
+                self.absences.push(Absence { endpoint, from, until: None, cause: error_text(error) });
             }
             (None, Some(absence)) => absence.until = Some(now),
             (None, None) => self.absences.extend(silence.map(|absence| Absence { until: Some(now), ..absence })),

@@ -126,8 +126,10 @@ impl SystemCluster {
                     Some(_) if began.elapsed() < patience => {
                         if !is_told && began.elapsed() > USUAL_SETUP_TIME {
                             is_told = true;
-                            let words = setup_of(&mut self.members).last_words();
-                            note(&format!("note: command {} of `setup` has not succeeded yet{words}", index + 1));
+                            note(&format!(
+                                "note: waiting for the members to start, at command {} of `setup`",
+                                index + 1
+                            ));
                         }
                         thread::sleep(SETUP_COMMAND_PAUSE);
                         continue;

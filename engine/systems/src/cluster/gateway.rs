@@ -18,6 +18,8 @@ use rustc_hash::{FxHashMap, FxHashSet};
 use super::service::{Service, is_disconnect};
 use crate::adapter::SystemRequest;
 use crate::adapter::connection::{MemberConnection, wait};
+use crate::adapter::pool::is_our_shortage;
+use crate::adapter::stream::error_text;
 use crate::adapter::values::{VERSION_BYTES, fill_with_letters};
 
 mod balancer;
@@ -26,13 +28,11 @@ mod links;
 mod meter;
 mod replies;
 mod routes;
-mod shards;
 mod witness;
 
 use balancer::Balancer;
 use errors::Retries;
 use meter::{MemberMeter, MemberStream};
-use shards::ShardMeter;
 use witness::Witness;
 
 /// A client's connections to all members.
@@ -54,8 +54,6 @@ pub(super) struct Gateway {
     /// `None` if the client chooses the members.
     balancer: Option<Balancer<WaitingBatch>>,
     meter: MemberMeter,
-    /// `None` unless the cluster is sharded, and may have faults.
-    shards: Option<ShardMeter>,
     /// The time at which the client first sent each batch that is not settled, if the point has watchers.
     first_sent: Option<BTreeMap<u64, Nanos>>,
     /// Frames for the client.
@@ -131,6 +129,8 @@ struct OpenRequest {
     operation: Option<Box<RecordedOperation>>,
     /// Estimated growth of the database.
     bytes: u64,
+    /// The first bytes of the value that it writes, if staleness is measured.
+    sampled_value: Option<u64>,
 }
 
 /// Effect of a request on its key.
@@ -169,7 +169,6 @@ impl Gateway {
             links: links.map(|member| MemberLink { member, ..MemberLink::default() }).collect(),
             balancer: Balancer::new(service.point.routing(), members, seed),
             meter: MemberMeter::new(members),
-            shards: has_faults.then(|| service.directory.shards()).and_then(ShardMeter::new),
             first_sent: (service.point.watchers() > 0).then(BTreeMap::new),
             frames: Vec::new(),
             changes: Vec::new(),
@@ -210,9 +209,6 @@ impl Gateway {
     /// Sends a request over a link that is up.
     fn request(&mut self, link: usize, purpose: RequestPurpose, key: u64, access: Access<'_>) -> io::Result<()> {
         self.service.layout.write_path(key, &mut self.path);
-        if let (Some(shards), RequestPurpose::Batch(sequence, stream)) = (&mut self.shards, purpose) {
-            shards.route(sequence, &self.path, stream.is_read, self.now);
-        }
         let (value, expected) = match access {
             Access::Put(value, expected) => {
                 // The filler is replaced, so only the version is copied.
@@ -226,6 +222,7 @@ impl Gateway {
         };
         let bytes = value.map_or(Ok(0), |value| self.service.guard.reserve_write(key, value.len()))?;
         let is_stale = matches!(access, Access::StaleGet);
+        let sampled_value = value.zip(self.service.samples.get()).and_then(|(value, it)| it.note_sent(key, value));
         let request = match (value, expected) {
             (Some(value), Some(version)) => SystemRequest::Swap(&self.path, value, version),
             (Some(value), None) if self.must_create(key) => {
@@ -264,8 +261,8 @@ impl Gateway {
         if link.open.is_empty() {
             link.silent_since = now;
         }
-        link.open
-            .insert(self.next_id, OpenRequest { purpose, key, sent_at: now, then: None, is_stale, operation, bytes });
+        let open = OpenRequest { purpose, key, sent_at: now, then: None, is_stale, operation, bytes, sampled_value };
+        link.open.insert(self.next_id, open);
         (link.is_due, link.used_at) = (true, now);
         Ok(())
     }
@@ -305,14 +302,18 @@ impl Gateway {
         if let Some(sent_at) = self.succeeded.take() {
             self.service.recovery.lock().note_success(sent_at, self.now);
         }
-        if turned.as_ref().is_err_and(is_disconnect) && self.reconnect(index) {
+        if turned.as_ref().is_err_and(|error| is_disconnect(error) && self.reconnect(index, &error_text(error))) {
             return handled;
         }
         self.set_up(index, is_up);
         if let Err(error) = turned {
-            self.hang_up(index);
+            self.hang_up(index, &error_text(&error));
             if error.kind() == ErrorKind::PermissionDenied {
-                return Err(error);
+                if !self.may_pass() || is_our_shortage(&error) {
+                    return Err(error);
+                }
+                // Many refused logins may lock the user out.
+                self.links[index].used_at = self.now + REFUSED_LOGIN_PAUSE_NS;
             }
         }
         handled
@@ -452,8 +453,6 @@ impl Drop for Gateway {
     /// Waits for the open writes to a user's cluster, which would otherwise land after the keys were removed. Those that
     /// still wait for a connection are never sent.
     fn drop(&mut self) {
-        let shard_waits = self.shards.take().map(|shards| shards.finish(self.client, self.clock.now()));
-        self.service.shard_waits.lock().extend(shard_waits.unwrap_or_default());
         (0..self.links.len()).for_each(|index| self.withdraw(index));
         let limit = self.clock.now() + if self.service.is_attached { DRAIN_NS } else { 0 };
         while self.clock.now() < limit && self.links.iter().any(|link| link.open_writes() > 0) {
@@ -466,7 +465,7 @@ impl Drop for Gateway {
             }
         }
         self.counts.abandoned = self.links.iter().map(MemberLink::open_writes).chain(self.abandoned.drain(..)).sum();
-        (0..self.links.len()).for_each(|index| self.hang_up(index));
+        (0..self.links.len()).for_each(|index| self.hang_up(index, ""));
         self.service.counts.lock().add(self.counts);
         self.service.by_member.lock().add(self.meter.finish(self.clock.now()));
         self.service.history.lock().extend(self.history.take().into_iter().flatten());
@@ -480,4 +479,5 @@ const ABSENT_KEY: u64 = u64::MAX;
 const BALANCER: NodeId = NodeId(0);
 const TEND_PAUSE_NS: u64 = 1_000_000;
 const DIAL_PAUSE_NS: u64 = 20_000_000;
+const REFUSED_LOGIN_PAUSE_NS: u64 = 500_000_000;
 const DRAIN_NS: u64 = 20_000_000_000;

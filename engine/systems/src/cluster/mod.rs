@@ -50,10 +50,12 @@ pub(crate) mod removal;
 mod restarts;
 mod service;
 mod sharing;
+mod staleness;
 pub(crate) mod trial;
 mod upkeep;
 mod warm_up;
 mod watchers;
+mod write_samples;
 
 pub(crate) use attach::check_plaintext;
 use board::SILENT;
@@ -64,6 +66,7 @@ pub use members::{keeper, try_hosts};
 use service::Service;
 pub use sharing::SharedClusters;
 use sharing::WarmCluster;
+use staleness::StalenessReaders;
 use trial::Trial;
 use upkeep::{Upkeep, first_writes};
 use warm_up::Goal;
@@ -94,6 +97,7 @@ pub(crate) struct SystemCluster {
     /// The threads that ask for the status of the members.
     pollers: Vec<JoinHandle<()>>,
     watchers: Watchers,
+    staleness: StalenessReaders,
     /// The bytes that the point may write, and their limit in words.
     allowance: Option<(u64, String)>,
     /// Readings from the start and the end of the window, as far as these have passed.
@@ -211,6 +215,7 @@ impl SystemCluster {
             shared: Vec::new(),
             pollers: Vec::new(),
             watchers: Watchers::default(),
+            staleness: StalenessReaders::default(),
             allowance: None,
             readings: Vec::new(),
             trial,
@@ -251,6 +256,7 @@ impl SystemCluster {
             Ok(other.is_none() && cluster.serves()?)
         };
         self.wait_until(&has_settled, goes_on)?;
+        self.staleness.start(&service, &self.network)?;
         self.start_watchers(goes_on)
     }
 
@@ -332,7 +338,7 @@ impl SystemCluster {
         let report = SystemReport {
             versions,
             counts: *counts.lock(),
-            shard_waits: std::mem::take(&mut self.service.shard_waits.lock()),
+            last_error: self.service.last_error.lock().clone(),
             window: control.window(),
             driver_cpu_ns: self.driver_cpu_ns(),
             busiest_driver_ns: self.driver_readings().map(|[before, after]| after.busiest_ns_since(before)),
@@ -340,7 +346,6 @@ impl SystemCluster {
         };
         if let Some(members) = &self.members {
             return SystemReport {
-                last_error: self.service.last_error.lock().clone(),
                 command: members.command.clone(),
                 trial: self.trial,
                 warm_up: self.warm_up,
@@ -380,7 +385,6 @@ impl SystemCluster {
             is_denied,
             allowance: self.allowance.clone(),
             by_member,
-            retried_error: self.service.last_error.lock().clone(),
             removal: removal::command(&self.service, self.service.written_keys()),
             ..report
         }
@@ -479,6 +483,7 @@ impl Cluster for SystemCluster {
         (0..self.faults.len()).for_each(|id| self.end_sync_delay(id));
         let mut history = std::mem::take(&mut *self.service.history.lock());
         let report = self.report();
+        let report = SystemReport { staleness: self.staleness.end(), ..report };
         let (mut read_back, read_error) =
             match self.service.failure().map_or_else(|| self.check_still_serving(), |_| Ok(())) {
                 Ok(()) if self.is_checked => self.read_back(&mut history),
@@ -517,6 +522,7 @@ impl Drop for SystemCluster {
     fn drop(&mut self) {
         self.service.control.stop();
         self.clients.drain(..).for_each(|client| drop(loops::join(client)));
+        self.staleness.end();
         // The caller has an error already.
         let _ = self.watchers.end(&self.service, &[]);
         if let Err(error) = self.remove_keys() {

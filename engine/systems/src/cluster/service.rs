@@ -13,17 +13,17 @@ use quorumbench_config::spec::{Point, ReadsMode, size_text};
 use quorumbench_harness::cluster::reports::control::Control;
 use quorumbench_harness::cluster::reports::event::EventKind;
 use quorumbench_harness::cluster::reports::system::{MemberRecords, RecordedOperation, RequestCounts};
-use quorumbench_node::measure::Wait;
 use quorumbench_protocols::{Nanos, NodeId};
 use rustc_hash::FxHashMap;
 
 use super::board::{FIRST_QUESTIONS, StatusBoard};
 use super::guard::Guard;
 use super::recovery::Recovery;
+use super::write_samples::WriteSamples;
 use crate::adapter::address::MemberAddress;
 use crate::adapter::connection::MemberConnection;
 use crate::adapter::growth::{KeyLayout, KeyNumbers, UNWRITTEN_KEY};
-use crate::adapter::pool::{NewSession, PoolSize};
+use crate::adapter::pool::{NewSession, PoolSize, most_connections};
 use crate::adapter::topology::Directory;
 use crate::adapter::values::value_with;
 use crate::adapter::{MemberStatus, SystemReply, SystemRequest, SystemSession, SystemSettings};
@@ -72,12 +72,12 @@ pub(super) struct Service {
     own_values: AtomicU64,
     /// The counts of clients that have ended.
     pub(super) counts: Mutex<RequestCounts>,
-    /// The error of the last command in the window that failed for good; in a running cluster, of the last that was sent again.
+    /// The error of the last command in the window that failed for good; in a running cluster, the last of any.
     pub(super) last_error: Mutex<Option<String>>,
     /// The measurements by member of clients that have ended.
     pub(super) by_member: Mutex<MemberRecords>,
-    /// The waits for single shards of clients that have ended.
-    pub(super) shard_waits: Mutex<Vec<Wait>>,
+    /// The writes that are sought at the replicas; unset unless staleness is measured.
+    pub(super) samples: OnceLock<WriteSamples>,
     /// The first error that has stopped the load, with its time.
     failure: OnceLock<(Nanos, String)>,
     /// The memory of the operations and events that are kept for the check.
@@ -125,7 +125,7 @@ impl Service {
             counts: Mutex::default(),
             last_error: Mutex::default(),
             by_member: Mutex::default(),
-            shard_waits: Mutex::default(),
+            samples: OnceLock::new(),
             failure: OnceLock::new(),
             recorded_bytes: AtomicU64::new(0),
             max_recorded_bytes: if point.lasts_until_stopped() { MAX_RECORDED_BYTES } else { u64::MAX },
@@ -146,9 +146,12 @@ impl Service {
     pub(super) fn connect_client(&self, member: usize, client: NodeId) -> io::Result<MemberConnection> {
         let clients = self.point.load.clients;
         let is_spared = self.info.needs_leader && !self.reads_at_followers() && self.entry().0 != Some(member);
+        let is_fresh = self.point.connects_for_each_command();
         let share = |all: PoolSize| PoolSize {
             connections: (all.connections + client.0 as usize % clients) / clients,
-            opens_at_once: self.control.window().is_none() && !is_spared,
+            opens_at_once: self.control.window().is_none() && !is_spared && !is_fresh,
+            is_fresh,
+            fails_fast: !self.point.load.retries,
             ..all
         };
         self.open(self.settings_for(member), self.pool().map(share))
@@ -174,14 +177,21 @@ impl Service {
     /// Returns the connections of all clients to one member; `None` if one connection carries all of a client's requests.
     pub(super) fn pool(&self) -> Option<PoolSize> {
         let key = self.info.facts.connections_key?;
-        let mut connections = self.settings.own.count(key).ok()? as usize;
+        let mut connections = most_connections(self.settings.own.count(key).ok()?).max(self.point.load.clients);
         // A pool that the run chooses leaves a quarter of a member's limit to replication and to the run's own requests.
         if self.point.auto_connections().is_some()
             && let Some(limit) = self.board.lock().members.iter().filter_map(|it| it.status.max_connections).min()
         {
             connections = connections.min(limit - limit / 4).max(self.point.load.clients);
         }
-        Some(PoolSize { connections, pipeline: self.point.pipeline(), opens_at_once: false, key })
+        Some(PoolSize {
+            connections,
+            pipeline: self.point.pipeline(),
+            opens_at_once: false,
+            is_fresh: false,
+            fails_fast: false,
+            key,
+        })
     }
 
     pub(super) fn database(&self) -> Option<Database> {
@@ -193,7 +203,13 @@ impl Service {
         matches!(self.database(), Some(Database::Postgres | Database::MongoDb))
     }
 
-    fn reads_at_followers(&self) -> bool {
+    /// Returns the endpoints that serve, and do not lead; none while the leader is unknown.
+    pub(super) fn replicas(&self) -> Vec<usize> {
+        let board = self.board.lock();
+        board.serving().filter(|&id| board.leader.is_some() && !board.members[id].status.leads).collect()
+    }
+
+    pub(super) fn reads_at_followers(&self) -> bool {
         let reads = &self.point.reads;
         self.point.read_share() > 0.0
             && (reads.followers || reads.mode == ReadsMode::Stale || self.read_preference != ReadPreference::Primary)

@@ -195,10 +195,14 @@ fn conflict(point: &Point) -> Option<Conflict> {
     let pool_key = point.pool_key()?;
     let connections = point.settings.count(pool_key.name).ok()?;
     let min = point.load.clients as u64;
-    if !(min..=MAX_CONNECTIONS as u64).contains(&connections) {
+    if connections == 0 && point.pipeline() > 1 {
+        return refused(pool_key, "is 0, so no connection carries a second command", "leave `pipeline` out");
+    } else if connections > 0 && !(min..=MAX_CONNECTIONS as u64).contains(&connections) {
         return refused(
             pool_key,
-            &format!("must be from {min}, which is {CLIENTS}, to {MAX_CONNECTIONS}"),
+            &format!(
+                "must be from {min}, which is {CLIENTS}, to {MAX_CONNECTIONS}; or 0 for a new connection for each command"
+            ),
             "change it",
         );
     }
@@ -209,5 +213,5 @@ const CONNECTIONS_SETTING: OwnSetting = OwnSetting::new(
     CONNECTIONS,
     SettingForm::Pool,
     "128",
-    "HTTP connections to each member, which the clients share; each has one request open at a time; auto opens more while they are the bottleneck",
+    "HTTP connections to each member, which the clients share; each has one request open at a time; auto opens more while they are the bottleneck; 0 for a new connection for each command",
 );

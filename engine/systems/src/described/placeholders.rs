@@ -169,7 +169,7 @@ impl Placeholders<'_> {
 }
 
 /// Returns a setting as programs usually take it. A size is a number of bytes.
-pub(super) fn setting_text(own: &Settings, name: &str) -> Option<String> {
+pub(crate) fn setting_text(own: &Settings, name: &str) -> Option<String> {
     let text = own.count(name).map(|count| count.to_string());
     let text = text.or_else(|_| own.switch(name).map(|is_on| is_on.to_string()));
     let text = text.or_else(|_| own.number(name).map(|number| number.to_string()));

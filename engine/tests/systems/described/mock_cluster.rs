@@ -5,6 +5,7 @@ use std::io::{self, BufRead as _, BufReader, Read as _, Write as _};
 use std::net::{TcpListener, TcpStream};
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::thread;
+use std::time::{Duration, Instant};
 
 use quorumbench_testing::wait_until;
 
@@ -26,6 +27,9 @@ pub(super) struct State {
     /// The key of each write, in their order.
     pub(super) writes: Vec<String>,
     pub(super) refusals: usize,
+    pub(super) connections: usize,
+    /// The time of each key's last write.
+    written_at: BTreeMap<String, Instant>,
     pub(super) flaw: Flaw,
     /// The values of a leader that does not know of its successor. Connections from before that election still reach it.
     deposed: Option<BTreeMap<String, String>>,
@@ -39,7 +43,14 @@ pub(super) enum Flaw {
     IgnoresDelete,
     /// The reply to every tenth write is an error with the head of its request.
     EchoesHead,
+    /// The writes of three keys in ten are refused.
+    LacksShard,
+    /// Each write is answered as if its credentials were wrong.
+    DeniesWrites,
 }
+
+/// The time after which a follower has a write.
+pub(super) const LAG: Duration = Duration::from_millis(200);
 
 impl MockCluster {
     /// Starts a cluster whose last member leads, and which has the key `own`.
@@ -101,13 +112,23 @@ impl State {
                 self.refusals += 1;
                 "refused not the leader".into()
             }
+            "put" if self.flaw == Flaw::LacksShard && key.ends_with(['0', '3', '6']) => {
+                self.refusals += 1;
+                "refused the shard is down".into()
+            }
+            "put" if self.flaw == Flaw::DeniesWrites => {
+                self.refusals += 1;
+                "denied".into()
+            }
+            "stale" if !leads && self.written_at.get(key).is_some_and(|at| at.elapsed() < LAG) => "ok ".into(),
             "put" => {
+                self.written_at.insert(key.into(), Instant::now());
                 self.values.insert(key.into(), value.into());
                 self.writes.push(key.into());
                 let fails = self.flaw == Flaw::EchoesHead && self.writes.len().is_multiple_of(10);
                 if fails { "failed".into() } else { "ok".into() }
             }
-            "get" => format!("ok {}", self.values.get(key).map_or("", String::as_str)),
+            "get" | "stale" => format!("ok {}", self.values.get(key).map_or("", String::as_str)),
             "delete" if self.flaw == Flaw::IgnoresDelete => "ok".into(),
             "delete" if self.flaw != Flaw::LacksDelete => {
                 self.values.remove(key);
@@ -120,6 +141,7 @@ impl State {
 
 fn serve(mut stream: &TcpStream, member: usize, state: &Mutex<State>) -> io::Result<()> {
     stream.set_nodelay(true)?;
+    state.lock().expect("no panic").connections += 1;
     let is_old = state.lock().expect("no panic").deposed.is_none();
     let handle = |verb: &str, key: &str, value: &str| {
         let state = &mut *state.lock().expect("no panic");

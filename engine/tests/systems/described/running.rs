@@ -18,11 +18,11 @@ const NAME: &str = "name = 'mock'\n";
 const DRIVER: &str = "driver = ['./mock', 'driver', 'none', '{driver}', '-', '{endpoints}']\n";
 const ACCESS: &str = "delete = 'DELETE /delete/{key}'\nheaders = ['X-Token: {secret}']\n";
 
-fn http(status: &str) -> String {
+pub(super) fn http(status: &str) -> String {
     format!("{NAME}{HTTP}{ACCESS}{status}")
 }
 
-fn command(desk: &Desk, endpoints: &str, options: &[&str]) -> Command {
+pub(super) fn command(desk: &Desk, endpoints: &str, options: &[&str]) -> Command {
     let endpoints = format!("mock.endpoints={endpoints}");
     let drill = ["run", "system-drill", "--system", "system/mock.toml", "--quiet", "--check"];
     let mut command = desk.command(&[&drill[..], &set_arguments(&[&endpoints, "warmup=0s"]), options].concat());
@@ -31,14 +31,14 @@ fn command(desk: &Desk, endpoints: &str, options: &[&str]) -> Command {
 }
 
 /// Starts a drill, and waits for its load.
-fn start(desk: &Desk, cluster: &MockCluster, endpoints: &str, options: &[&str]) -> Child {
+pub(super) fn start(desk: &Desk, cluster: &MockCluster, endpoints: &str, options: &[&str]) -> Child {
     let child = command(desk, endpoints, &[&["--until-stopped"], options].concat()).spawn().expect("it starts");
     cluster.await_writes(30);
     child
 }
 
 #[track_caller]
-fn stop(desk: &Desk, child: Child, with: Signal, code: i32) -> (Said, Json) {
+pub(super) fn stop(desk: &Desk, child: Child, with: Signal, code: i32) -> (Said, Json) {
     signal(&child, with);
     let said = end(child);
     assert_eq!(said.code, Some(code), "{said:?}");
@@ -221,9 +221,9 @@ fn a_delete_without_an_effect_stops_the_run_after_one_key() {
 #[test]
 fn a_password_that_the_server_echoes_is_in_no_output_and_no_file() {
     let (desk, cluster) = (desk(&http(STATUS), ""), MockCluster::start(Flaw::EchoesHead));
-    let ended = command(&desk, &cluster.members.join(","), &["--set", "rate=20"]).output();
+    let ended = command(&desk, &cluster.members.join(","), &set_arguments(&["rate=20", "until_answered=12"])).output();
     let said = Said::from(ended.expect("it runs"));
-    assert!(said.code == Some(1) && said.err.contains("X-Token: [secret]"), "{said:?}");
+    assert!(said.code == Some(0) && said.out.contains("[secret]"), "{said:?}");
     let files = fs::read_dir(desk.only_run("results")).expect("a run").flatten();
     for text in files.filter_map(|file| fs::read_to_string(file.path()).ok()).chain([said.out, said.err]) {
         assert!(!text.contains("s3cret"), "{text}");

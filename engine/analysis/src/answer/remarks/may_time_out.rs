@@ -11,7 +11,8 @@ pub(super) fn remark(compliance: &Compliance<'_>) -> Remark {
 }
 
 fn find(compliance: &Compliance<'_>) -> Option<Scope> {
-    compliance.met_although(&|point| compliance.has_condition_on("errors") && may_time_out(point))
+    let has_condition = ["errors", "failed-commands"].into_iter().any(|name| compliance.has_condition_on(name));
+    compliance.met_although(&|point| has_condition && may_time_out(point))
 }
 
 fn text(scope: &Scope) -> String {

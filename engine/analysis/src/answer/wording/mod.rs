@@ -7,6 +7,7 @@ use quorumbench_config::spec::metrics::{Combine, Metric};
 use quorumbench_config::text::{bytes_text, joined, percent_text, rate_text, short_time_text, thousands, time_text};
 
 use super::caveats::{Basis, Caveat, Inequality, UnlimitedResource};
+use super::disturbances::WorstRepetition;
 use super::drill::Drill;
 use super::findings::{Findings, IGNORE_BUSY, Knee, Miss, Problem, Saturation, Slo, SloRate, Unfinished, Value};
 use crate::defaults::QUINNS_BBR;
@@ -35,7 +36,8 @@ pub(super) fn lines(findings: &Findings) -> Vec<Line> {
     let [grave, others] = problems(findings);
     let label_of_others = if grave.is_empty() { "Problems" } else { "Other problems" };
     let is_decided = !findings.best.is_empty() || findings.knee.is_some();
-    let mut lines: Vec<Line> = findings.drill.iter().map(Drill::disturbances_line).collect();
+    let mut lines = vec![Line::new("Tested", findings.tested.iter().map(Entry::main))];
+    lines.extend(findings.drill.iter().map(Drill::disturbances_line));
     // A failure has a line of its own, which says more.
     let undecided =
         matches!(findings.verdict, Verdict::Undecided(_)).then(|| Entry::main(findings.verdict.to_string()));
@@ -45,6 +47,7 @@ pub(super) fn lines(findings: &Findings) -> Vec<Line> {
         Line::new("Best", effects::best(findings)),
         Line::new("SLO", findings.slo.iter().flat_map(|it| slo(it, findings))),
         Line::new("Downtime", harmless_faults(findings).map(Entry::main)),
+        Line::new("Disturbances", findings.worst_repetition.iter().flat_map(WorstRepetition::entries)),
         Line::new("Sustained", findings.knee.iter().map(|it| Entry::main(knee(it)))),
         Line { is_detail: is_decided, ..Line::new("What matters", effects::axes(findings)) },
     ]);
@@ -204,7 +207,7 @@ fn miss_item(miss: &Miss, slo: &Slo) -> String {
         ([_], _, Some(_)) if slo.met_at.is_some() => missed_value(miss),
         _ => miss_text(miss),
     };
-    let before = miss.p99_before_fault_ns.map(|ns| format!("; before the fault, p99 was {}", time_text(ns)));
+    let before = miss.p99_before_fault_ns.map(|ns| format!("; before.p99, without the fault, is {}", time_text(ns)));
     text + &before.unwrap_or_default()
 }
 

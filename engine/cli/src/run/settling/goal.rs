@@ -59,7 +59,7 @@ impl Goal {
         let mut metrics = Vec::new();
         // The latency of a closed loop that saturates the cluster is that of its own queue.
         for metric in self.named.iter().copied().chain(usual).filter(|_| !point.is_auto(&OUTSTANDING)) {
-            if metric.place.contains("/response_ns/") && !metrics.contains(&metric) {
+            if metric.place.contains("/response_ns/") && metric.phase().is_none() && !metrics.contains(&metric) {
                 metrics.push(metric);
             }
         }

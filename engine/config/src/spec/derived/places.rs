@@ -43,7 +43,7 @@ impl Point {
         self.network.round_trips.as_ref().is_some_and(|regions| regions.places()[1] > 0)
     }
 
-    pub(crate) fn has_clients_in_several_regions(&self) -> bool {
+    pub fn has_clients_in_several_regions(&self) -> bool {
         let first = self.replica_nodes();
         self.has_placed_clients() && (first..self.nodes()).any(|node| self.region_of(node) != self.region_of(first))
     }

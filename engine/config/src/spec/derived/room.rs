@@ -5,6 +5,7 @@ use std::time::Duration;
 use quorumbench_protocols::Setting;
 
 use crate::spec::keys::key::Key;
+use crate::spec::keys::value::Value;
 use crate::spec::keys::{CLIENTS, IN_FLIGHT, IN_FLIGHT_LIMIT, MAX_CLIENTS, OUTSTANDING, RESEND, point_keys};
 use crate::spec::settings::names::{CounterName, MachineName, Placement};
 use crate::spec::settings::point::{Arrival, Point};
@@ -86,6 +87,11 @@ impl Point {
         point_keys().iter().copied().find(|key| key.section == protocol.name() && key.name == name)
     }
 
+    /// Returns whether each command opens a connection of its own, which a pool of size 0 asks for.
+    pub fn connects_for_each_command(&self) -> bool {
+        self.pool_key().is_some_and(|key| self.settings.count(key.name) == Ok(0))
+    }
+
     fn set_connections(&mut self, connections: usize) {
         let connections = connections.clamp(self.load.clients, MAX_CONNECTIONS);
         match self.pool_key() {
@@ -125,7 +131,7 @@ impl Point {
 /// Chooses the values that follow from a point's links and faults.
 pub(in crate::spec) fn lay(point: &mut Point) {
     let protocol = point.cluster.protocol;
-    if point.is_auto(&RESEND) {
+    if point.is_auto(&RESEND) || point.coordinate(&RESEND) == Some(&Value::Off) {
         point.resends_on_evidence = !protocol.is_system() && !protocol.is_baseline();
         // A replica is given up as its peers would give it up, unless a response can take longer than that.
         let response = point.commit_round_trip(&|_, _| Duration::ZERO) + point.cost.sync + point.wait_for_blocks();

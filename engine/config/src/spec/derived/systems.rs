@@ -95,11 +95,8 @@ impl Point {
     pub fn resend_time(&self) -> Duration {
         // A baseline answers no probes, and in a simulation without faults it loses nothing.
         let loses_nothing = self.cluster.protocol.is_baseline() && self.is_virtual() && self.faults().is_empty();
-        if self.routing() != Routing::Leader || loses_nothing && self.is_auto(&keys::RESEND) {
-            DAY
-        } else {
-            self.load.resend
-        }
+        let awaits_error = self.routing() != Routing::Leader || self.cluster.protocol.is_system() && !self.load.retries;
+        if awaits_error || loses_nothing && self.is_auto(&keys::RESEND) { DAY } else { self.load.resend }
     }
 
     /// Returns the prefix below which the run stays, without a slash at its end.

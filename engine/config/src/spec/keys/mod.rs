@@ -264,8 +264,12 @@ table! {
         PRELOAD = axis("preload", Kind::Choice(PreloadName::CHOICES), "auto").only(WITH_KV) => load.preload;
         /// most bytes that preloading may take in all replicas together; auto for 4 GiB, and for less in a system
         PRELOAD_LIMIT = key("preload_limit", size(1, 1 << 50), "auto").or_auto().instrument().only(WITH_KV) => load.preload_limit;
-        /// time without a response after which a client sends a command again, to model your own client; auto resends when there is evidence of a loss
-        RESEND = axis("resend", duration(Duration::from_millis(1), HOUR), "1s").auto_by_default().instrument().chosen() => load.resend;
+        /// time without a response after which a client sends a command again, to model your own client; auto resends when there is evidence of a loss; off never does, so that each error fails its command
+        RESEND = axis("resend", Kind::DurationOrOff { min: Duration::from_millis(1), max: HOUR }, "1s")
+            .auto_by_default().instrument().chosen().applied_by(|to, value| {
+                to.point.load.retries = *value != Value::Off;
+                to.point.load.resend = value.get::<Option<_>>().unwrap_or(Duration::from_secs(1));
+            });
         /// time after which a command times out, and its user sees an error; 0us for never
         CLIENT_TIMEOUT = axis("timeout", duration(Duration::ZERO, MINUTE), "0us").chosen().known_as("client_timeout")
             .applied_by(|to, value| to.point.load.timeout = Some(value.duration()).filter(|limit| !limit.is_zero()));

@@ -95,7 +95,7 @@ fn scalar(kind: Kind) -> Json {
         Kind::Duration { .. } | Kind::Size { .. } => json!({"anyOf": [amount(), {"const": 0}]}),
         Kind::Quorum { max } => either("majority", whole(1, max)),
         Kind::Limit { min, max } => either("unlimited", whole(min, max)),
-        Kind::SizeOrOff { .. } => either("off", amount()),
+        Kind::SizeOrOff { .. } | Kind::DurationOrOff { .. } => either("off", amount()),
         Kind::Target(names) => json!({"anyOf": [{"enum": names}, {"type": "integer", "minimum": 0}]}),
         Kind::Leader => json!({"anyOf": [{"type": "string"}, {"type": "integer", "minimum": 0}]}),
         Kind::Switch => json!({"type": "boolean"}),

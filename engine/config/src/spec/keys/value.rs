@@ -75,6 +75,8 @@ pub enum Kind {
         /// The most, in bytes.
         max: u64,
     },
+    /// A duration, or `off`.
+    DurationOrOff { min: Duration, max: Duration },
     /// An IP address.
     Address,
     /// A distribution of keys.
@@ -120,6 +122,7 @@ impl Kind {
     pub const fn plain(self) -> Self {
         match self {
             Self::SyncTimes { max } | Self::WordOrDuration { max } => Self::Duration { min: Duration::ZERO, max },
+            Self::DurationOrOff { min, max } => Self::Duration { min, max },
             Self::Payloads { max } => Self::Size { min: 0, max },
             Self::Word => Self::Label { max: MAX_WORD },
             _ => self,
@@ -149,6 +152,7 @@ impl fmt::Display for Kind {
             Self::Size { min, max } => write!(f, "a size {}", sizes(min, max)),
             Self::Quorum { max } => write!(f, "`majority` or a whole number from 1 to {max}"),
             Self::Limit { min, max } => write!(f, "`unlimited` or a whole number from {min} to {max}"),
+            Self::DurationOrOff { .. } => write!(f, "`off` or {}", self.plain()),
             Self::SizeOrOff { min, max } => write!(f, "`off` or a size {}", sizes(min, max)),
             Self::Address => write!(f, "an IP address such as 127.0.0.1"),
             Self::Keys => write!(
@@ -209,7 +213,7 @@ pub enum Value {
     Duration(Duration),
     /// A [`Kind::Size`] or [`Kind::SizeOrOff`], in bytes.
     Size(u64),
-    /// `off`, for a [`Kind::SizeOrOff`] or [`Kind::Regions`].
+    /// `off`, for a [`Kind::SizeOrOff`], [`Kind::DurationOrOff`] or [`Kind::Regions`].
     Off,
     /// A [`Kind::Address`].
     Address(IpAddr),
@@ -388,7 +392,7 @@ pub(in crate::spec) const WORD_SIGNS: &str = "-_.+:/@";
 /// Longest path, in bytes.
 pub(in crate::spec) const MAX_PATH: usize = 1024;
 
-/// The value that switches off a [`Kind::SizeOrOff`] or [`Kind::Regions`].
+/// The value that switches off a [`Kind::SizeOrOff`], [`Kind::DurationOrOff`] or [`Kind::Regions`].
 pub(in crate::spec) const OFF: &str = "off";
 
 /// Whole numbers below this are exact as `f64`, and for JSON parsers that use it.

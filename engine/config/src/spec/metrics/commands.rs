@@ -7,7 +7,7 @@ use serde_json::Value as Json;
 use super::kind::{Needs, ResultKind, Table};
 use super::metric::Scale::{Bytes, Number, PerSecond, Percent, Share, Time, Times};
 use super::metric::{Metric, ON_REQUEST, less, more};
-use super::operations;
+use super::{operations, phases};
 use crate::fault_kinds::{FaultEffect, FaultInfo, FaultName};
 use crate::installed::Installed;
 
@@ -81,7 +81,10 @@ const FAULT_TABLES: &[Table] = &[
         section: "timeline",
         title: "After each fault",
         legend: &[
-            (&["no-service"], "downtime: the longest wait of a client for its writes, or its reads, in one group"),
+            (
+                &["no-service"],
+                "downtime: the longest time in which all commands, or those for some keys or members, were not served",
+            ),
             (&[], "Other times count from the start of the fault"),
             (&["caught-up"], "caught up: from the end of the fault, or from when a member was added"),
             (&["unknown", "resent", "lost"], "unknown, resent, lost: in commands"),
@@ -89,6 +92,7 @@ const FAULT_TABLES: &[Table] = &[
         needs: Needs::Faults,
         metrics: FAULTS,
     },
+    phases::TABLE,
 ];
 
 #[rustfmt::skip]
@@ -105,7 +109,10 @@ const RESULTS: &[Metric] = &[
     more("availability", "/availability", Share, "share of commands that did not fail, time out or get rejected")
         .rank(1).compared().only_with("load.timeout or shedding.policy"),
     less("shed", "/shed", Number, "commands that a leader rejected to shed load").rank(1).summed().unless_zero(),
-    less("errors", "/errors", Number, "commands that failed or got no response in time").rank(2).summed().unless_zero(),
+    less("errors", "/errors", Number, "attempts that failed or got no response in time, even if a retry succeeded")
+        .or_larger("/failed_attempts").rank(2).summed().unless_zero(),
+    less("failed-commands", "/errors", Number, "commands that failed or got no response in time")
+        .rank(ON_REQUEST).summed(),
     less("cpu", "/cost/cpu_ns_per_command", Time, "CPU time per command").rank(4).compared(),
     less("replica-cpu", "/cost/replica_cpu_ns_per_command", Time, "CPU time of replicas per command"),
     less("client-cpu", "/cost/client_cpu_ns_per_command", Time, "CPU time of clients per command"),
@@ -199,6 +206,9 @@ const FAULTS: &[Metric] = &[
         .also_limited(&["/other_outage/length_ns", "/longest_wait/length_ns"]).rank(0).compared(),
     less("new-leader", "/faults/*/leader_ns", Time, "time from a fault until a new leader was elected")
         .rank(0).awaited(ended_service),
+    less("longest-wait", "/effects/*/disturbance/longest_wait_ns", Time, "longest wait of a command that a fault affected")
+        .also_limited(&["/response_ns/max"]),
+    less("affected", "/effects/*/disturbance/affected", Number, "commands that a fault delayed, or that had an error"),
     more("throughput-after", "/effects/*/completed_per_s", PerSecond, "throughput after a fault, downtime excluded")
         .rank(3).awaited(ended_service),
     less("throughput-back", "/faults/*/throughput_back_ns", Time, "time from a fault until throughput had recovered")

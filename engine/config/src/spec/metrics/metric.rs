@@ -6,6 +6,7 @@ use parking_lot::Mutex;
 use serde_json::Value as Json;
 
 use super::counters::{self, COUNTERS, CounterMetric};
+use super::phases::split_phase;
 use super::quantiles::{percentile_at, quantile, split_place};
 use super::void;
 use crate::text::{NONE, bytes_text, folded, rate_text, share_text, thousands, three_digits, time_text};
@@ -286,6 +287,7 @@ impl Metric {
             name: interned(format!("{}@{region}", self.name)),
             definition: interned(format!("{} in {region}", self.definition)),
             place: interned(format!("/regions/each/{}{}", folded(region), self.place)),
+            second_place: None,
             shown_if: None,
             ..self
         })
@@ -354,7 +356,7 @@ impl Metric {
         let further = self.also_limited.iter().filter_map(|place| self.at(line, place)).reduce(|a, b| self.worse(a, b));
         // A running cluster whose timeline shows no fault has only the further values. Older lines lack a downtime of zero.
         if line["timeline"].is_object() && line["faults"][0].is_null() && self.is_of_faults() {
-            return further.or((self.name == "no-service").then_some(0.0));
+            return further.or(["no-service", "affected"].contains(&self.name).then_some(0.0));
         }
         let value = self.rank_value(line)?;
         Some(further.map_or(value, |further| self.worse(value, further)))
@@ -411,7 +413,7 @@ impl Metric {
     pub fn quantile(self) -> Option<f64> {
         let (times, percent) = split_place(self.place)?;
         let part = times.strip_suffix("/response_ns")?;
-        (part.is_empty() || part.contains("/each/")).then(|| quantile(percent))
+        (part == split_phase(self.place).0 || part.contains("/each/")).then(|| quantile(percent))
     }
 
     /// Returns the number of commands that a response time in this line is of.
@@ -458,7 +460,7 @@ impl Metric {
     pub fn title(self) -> String {
         if self.name == "throughput" {
             self.unit.name().to_owned()
-        } else if self.name.contains('@') || self.is_of_counter() {
+        } else if self.name.contains('@') || self.is_of_counter() || self.phase().is_some() {
             self.name.to_owned()
         } else {
             self.label().replace('-', " ")
@@ -501,7 +503,10 @@ impl Metric {
     }
 
     fn at(self, line: &Json, place: &str) -> Option<f64> {
-        let Some(stored) = line.pointer(place) else { return percentile_at(line, place).map(|ns| ns as f64) };
+        let Some(stored) = line.pointer(place) else {
+            let (phase, place) = split_phase(place);
+            return percentile_at(line.pointer(phase)?, place).map(|ns| ns as f64);
+        };
         let value = stored.as_f64().or(stored.as_bool().map(f64::from))?;
         Some(if self.scale == Scale::Percent { value / 100.0 } else { value })
     }

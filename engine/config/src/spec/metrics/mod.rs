@@ -15,6 +15,7 @@ mod kind;
 mod metric;
 mod operations;
 pub(crate) mod percentiles;
+pub(crate) mod phases;
 mod quantiles;
 
 pub use commands::POINT_SCHEMA;
@@ -46,9 +47,9 @@ impl ResultKind {
         RESULT_KINDS.iter().copied().find(|kind| line.get(kind.key).is_some()).unwrap_or(&COMMANDS)
     }
 
-    /// Returns whether lines of this kind can have a metric. Those of regions and counters are in no table.
+    /// Returns whether lines of this kind can have a metric. Those of regions, phases and counters need no table.
     pub fn has(&self, metric: Metric) -> bool {
-        let is_open = metric.region().is_some() || metric.is_of_counter();
+        let is_open = metric.region().is_some() || metric.phase().is_some() || metric.is_of_counter();
         let listed = metric.listed();
         is_open && self.key == COMMANDS.key || self.metrics().any(|each| each == listed)
     }
@@ -57,8 +58,11 @@ impl ResultKind {
 impl Metric {
     /// Returns the metric with this name, or with this head of a column. Letter case is free, and `_` counts as `-`.
     /// `p99@tokyo` is that of the clients in one region, and `count.NAME` that of a protocol's own counter. Latencies
-    /// have any percentile, such as `p95`.
+    /// have any percentile, such as `p95`. `before.p99` is that of the time before the first fault.
     pub fn named(name: &str) -> Option<Self> {
+        if let Some(metric) = Self::of_phase(&name.trim().to_lowercase()) {
+            return Some(metric);
+        }
         if let Some((name, region)) = name.split_once('@') {
             return Self::named(name)?.in_region(region.trim());
         }
@@ -99,7 +103,9 @@ impl Metric {
 
     /// Returns the needs of each table with this metric. A point must meet one of them.
     pub fn needs(self) -> Vec<Needs> {
-        if self.region().is_some() {
+        if self.phase().is_some() {
+            return vec![Needs::Faults];
+        } else if self.region().is_some() {
             return vec![Needs::Regions];
         } else if self.is_of_counter() {
             return vec![Needs::Commands];
@@ -203,6 +209,8 @@ window over all replicas, and `per-command.NAME`.
 const PERCENTILES: &str = "\
 A latency has any percentile above 0 and below 100, computed from its stored histogram: `p95`, `p99.5`, `read-p75`, \
 `p95@tokyo`, `worst-region-p95` or `log-write-p95`. Older runs have no histograms of regions.
+With faults, each latency, `throughput`, `errors`, `failed-commands`, `shed` and `availability` has three phases: \
+`before.p99`, `during.errors` or `after.read-p95`.
 ";
 
 #[cfg(test)]

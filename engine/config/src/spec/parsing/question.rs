@@ -9,6 +9,7 @@ use crate::sorting::InsertAll;
 use crate::spec::keys::value::Value;
 use crate::spec::metrics::Metric;
 use crate::spec::metrics::percentiles::percentile_help;
+use crate::spec::metrics::phases::phase_help;
 use crate::spec::parsing::document::own_name;
 use crate::spec::parsing::error::{Complaint, SpecError, nearest};
 use crate::spec::parsing::scalar::scalar;
@@ -163,7 +164,7 @@ fn twice(name: &str) -> Complaint {
 
 /// Suggests a metric for an unknown name.
 pub fn metric_help(name: &str) -> String {
-    if let Some(help) = percentile_help(name) {
+    if let Some(help) = phase_help(name).or_else(|| percentile_help(name)) {
         return help;
     }
     let near = nearest(name, Metric::all().map(|metric| metric.name).chain(["downtime"]))

@@ -62,6 +62,7 @@ impl Value {
             (Kind::Payloads { max }, DeValue::String(text)) if text.contains('%') => Payloads::parse(text, max)
                 .map(|mix| Self::of_payloads(&mix))
                 .map_err(|problem| unfit(written, key, &problem)),
+            (Kind::DurationOrOff { .. }, DeValue::String(text)) if is_word(text, OFF) => Ok(Self::Off),
             (Kind::Relays, _) => relays(written).ok_or_else(|| refused(written, key)),
             (Kind::Word | Kind::WordOrDuration { .. }, DeValue::String(text)) if is_verbatim_word(text) => {
                 let plain = Self::of_plain(written, key).ok().flatten().filter(|value| value.to_string() == *text);

@@ -350,6 +350,8 @@ pub struct Load {
     pub(in crate::spec) is_ycsb: bool,
     /// Time without an answer after which a client resends.
     pub resend: Duration,
+    /// False if a command fails in place of being sent again.
+    pub retries: bool,
     /// Time from its intended send after which a command is given up; `None` for no limit.
     pub timeout: Option<Duration>,
     /// Most commands in flight in an open loop. Commands due beyond this limit are sent late, not dropped.

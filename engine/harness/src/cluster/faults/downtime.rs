@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::cluster::reports::event::{Event, has_election};
 
-/// The longest time in which commands waited and none succeeded, whether or not that counts as an outage.
+/// The longest time in which all commands, or some, were not served, however short it was.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct LongestWait {
     /// The length within the window; 0 below 25 ms. Waits on the small side of a partition are left out.

@@ -11,9 +11,10 @@ use std::ops::Range;
 
 use quorumbench_config::sorting::SharedSort;
 use quorumbench_config::spec::{Arrival, Fault, FaultKind, Point};
-use quorumbench_node::measure::{BIN_NS, Effect, MIN_WAIT_NS, Outage, SLICE_NS, Stream, Timeline, Window};
-use quorumbench_protocols::{NodeId, PeerSet};
+use quorumbench_node::measure::{BIN_NS, Disturbance, Effect, MIN_WAIT_NS, Outage, SLICE_NS, Stream, Timeline, Window};
+use quorumbench_protocols::{Nanos, NodeId, PeerSet};
 
+use super::disturbances::Affected;
 use super::done::Done;
 use super::offer::Offer;
 use super::recovery::{Aftermath, Demand};
@@ -38,13 +39,19 @@ pub struct Evidence<'a> {
 /// A long wait, in nanoseconds from the start of the window.
 #[derive(Clone)]
 struct Wait {
-    stream: Stream,
+    /// `None` if only some commands of a stream waited, or failed.
+    stream: Option<Stream>,
     during: Range<u64>,
 }
 
 impl Evidence<'_> {
-    /// Returns the effect of each fault, and the outages that none of them began.
-    pub fn effects(&self) -> (Vec<Effect>, Vec<Outage>) {
+    /// Returns the effect of each fault, the outages that none of them began, and the longest of all waits, however usual it is.
+    /// That leaves out those on the small side of a partition.
+    pub fn effects(&self) -> (Vec<Effect>, Vec<Outage>, u64) {
+        let first_fault_ns = (0..self.faults.len()).filter_map(|index| self.start(index)).min();
+        let affected = Affected::of(self.timeline, self.window.length_ns(), first_fault_ns);
+        let waits = self.waits(&affected);
+        let longest_wait_ns = waits.iter().filter(|it| self.cut_off_by(it).is_none()).map(Wait::length_ns).max();
         let usual_p99_ns = self.timeline.p99(0..(self.first_start() / SLICE_NS) as usize);
         let usual_trip_ns = usual_p99_ns.unwrap_or(4 * self.point.longest_way().as_nanos() as u64);
         let baseline_per_s =
@@ -53,7 +60,7 @@ impl Evidence<'_> {
         let mut cut_off = begun.clone();
         let voters = voters_up(self.point, self.events);
         let state_at = |at: u64| voters.iter().rfind(|state| state.from_ns <= at.cast_signed());
-        let (unusual, mut others) = self.unusual_waits(usual_p99_ns);
+        let (unusual, mut others) = self.unusual_waits(waits, usual_p99_ns);
         let mut served_since = 0;
         for wait in unusual {
             let has_quorum = state_at(wait.during.start).is_none_or(|state| state.is_quorum);
@@ -78,6 +85,7 @@ impl Evidence<'_> {
             let state = state_at(at);
             Effect {
                 outage: outages[index].clone(),
+                disturbance: self.disturbance(index, outages[index].as_ref(), &affected),
                 cut_off: self.outage(&cut_off[index]),
                 ended_by_restart: state.is_none_or(|state| state.is_quorum)
                     && outages[index].as_ref().is_some_and(|outage| self.has_restart_ended(index, outage)),
@@ -98,7 +106,16 @@ impl Evidence<'_> {
         };
         others.shared_sort_by_key(|wait| wait.during.start);
         let together = others.chunk_by(|a, b| b.during.start < a.during.end);
-        ((0..self.faults.len()).map(effect).collect(), together.filter_map(|waits| self.outage(waits)).collect())
+        let others = together.filter_map(|waits| self.outage(waits)).collect();
+        ((0..self.faults.len()).map(effect).collect(), others, longest_wait_ns.unwrap_or(0))
+    }
+
+    /// Returns the commands that a fault affected. Of the faults at one instant, the last has them all.
+    fn disturbance(&self, index: usize, outage: Option<&Outage>, affected: &Affected<'_>) -> Option<Disturbance> {
+        let at = self.start(index)?;
+        let later = (0..self.faults.len()).filter_map(|other| Some((self.start(other)?, other)));
+        let next_ns = later.filter(|&other| other > (at, index)).min().map(|(start, _)| start);
+        affected.account(at..outage.map_or(at, |outage| outage.at_ns + outage.length_ns), next_ns)
     }
 
     /// Returns whether a fault's target came back during its outage, and was the first to lead again.
@@ -157,17 +174,14 @@ impl Evidence<'_> {
         }
     }
 
-    /// Returns the longest of all waits, however usual it is, except those on the small side of a partition.
-    pub fn longest_wait_ns(&self) -> u64 {
-        self.waits().filter(|wait| self.cut_off_by(wait).is_none()).map(|wait| wait.length_ns()).max().unwrap_or(0)
-    }
-
-    /// Lists the part of each wait that lies in the window.
-    fn waits(&self) -> impl Iterator<Item = Wait> {
-        self.timeline.waits.iter().map(|wait| {
-            let [from, until] = [wait.during.start, wait.during.end].map(|at| at.saturating_since(self.window.from));
-            Wait { stream: wait.stream, during: from..until.min(self.window.length_ns()) }
-        })
+    /// Returns the part of each client's wait that lies in the window, and the partial outages.
+    fn waits(&self, affected: &Affected<'_>) -> Vec<Wait> {
+        let in_window = |at: Nanos| at.saturating_since(self.window.from).min(self.window.length_ns());
+        let of_clients = self.timeline.waits.iter();
+        let times: Vec<_> = of_clients.clone().map(|it| in_window(it.during.start)..in_window(it.during.end)).collect();
+        let partial = affected.partial_outages(&times).into_iter().map(|during| Wait { stream: None, during });
+        let waits = of_clients.zip(times).map(|(wait, during)| Wait { stream: Some(wait.stream), during });
+        waits.filter(|wait| !affected.is_steady(&wait.during)).chain(partial).collect()
     }
 
     fn is_simultaneous(&self, one: usize, other: usize) -> bool {
@@ -177,9 +191,9 @@ impl Evidence<'_> {
 
     /// Returns the waits that outlast the window, span an election, or are twice as long as any before the first fault, by
     /// their starts. Also returns those before that fault.
-    fn unusual_waits(&self, usual_p99_ns: Option<u64>) -> (Vec<Wait>, Vec<Wait>) {
+    fn unusual_waits(&self, all: Vec<Wait>, usual_p99_ns: Option<u64>) -> (Vec<Wait>, Vec<Wait>) {
         let length = self.window.length_ns();
-        let long = self.waits().filter(|wait| wait.length_ns() >= MIN_WAIT_NS.max(self.point.usual_wait_ns()));
+        let long = all.into_iter().filter(|wait| wait.length_ns() >= MIN_WAIT_NS.max(self.point.usual_wait_ns()));
         let first = self.first_start();
         let (early, mut waits): (Vec<Wait>, Vec<Wait>) = long.partition(|wait| wait.during.end <= first);
         let usual = early.iter().map(Wait::length_ns).max().unwrap_or_default();
@@ -236,7 +250,7 @@ impl Evidence<'_> {
     fn cut_off_by(&self, wait: &Wait) -> Option<usize> {
         (0..self.faults.len()).find(|&index| {
             let (Some(sides), Some(at)) = (self.done[index].1.sides, self.start(index)) else { return false };
-            let is_small = sides.is_with_target(NodeId(wait.stream.client)) == sides.is_small;
+            let is_small = wait.stream.is_some_and(|it| sides.is_with_target(NodeId(it.client)) == sides.is_small);
             is_small && wait.during.end > at && wait.during.start < self.end(index)
         })
     }
@@ -255,7 +269,7 @@ impl Evidence<'_> {
         let longest = waits.iter().max_by_key(|wait| wait.length_ns())?;
         let Range { start, end } = longest.during;
         let alike = waits.iter().filter(|wait| 2 * wait.length_ns() >= longest.length_ns());
-        let streams: Vec<Stream> = alike.map(|wait| wait.stream).collect();
+        let streams: Vec<Stream> = alike.filter_map(|wait| wait.stream).collect();
         // Silence proves no total outage if only one group had a command waiting: under a light load, the others may have had none.
         let is_of_one_group = streams.len() == 1 && self.point.cluster.groups > 1 && self.point.load.arrival.is_open();
         let is_total = !is_of_one_group && self.is_silent(start, end);
@@ -280,6 +294,9 @@ impl Evidence<'_> {
 
     /// Names what sets these streams apart from all others, such as `writes of group 1`.
     fn names(&self, streams: &[Stream]) -> String {
+        if streams.is_empty() {
+            return SOME_COMMANDS.into();
+        }
         let Point { cluster, load, .. } = self.point;
         let has_reads = self.point.reads_apart().is_some() && self.point.read_share() > 0.0;
         let mut names = vec![match streams.iter().filter(|stream| stream.reads).count() {
@@ -297,7 +314,7 @@ impl Evidence<'_> {
         if clients.len() < load.clients {
             names.push(format!("from {} of {} clients", clients.len(), load.clients));
         }
-        if names == ["commands"] { "some commands".to_owned() } else { names.join(" ") }
+        if names == ["commands"] { SOME_COMMANDS.into() } else { names.join(" ") }
     }
 
     /// Returns the time with less throughput: that in which a fault lasts, or that from its end to the next fault.
@@ -403,6 +420,7 @@ impl Span {
     }
 }
 
+const SOME_COMMANDS: &str = "some commands";
 /// The shortest time whose throughput counts.
 const MIN_SPAN_NS: u64 = 200_000_000;
 /// The shortest time of service after which an outage is no longer that of the last fault.

@@ -1,6 +1,7 @@
 //! Faults of a measured cluster: their schedule, their injection into replicas, and their effects.
 
 mod clients;
+mod disturbances;
 mod done;
 pub(super) mod downtime;
 mod effects;
@@ -9,6 +10,7 @@ pub(super) mod observed;
 mod offer;
 pub mod outcome;
 mod pacing;
+mod partial_outages;
 mod pending;
 mod plan;
 mod recovery;

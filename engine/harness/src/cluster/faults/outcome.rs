@@ -30,7 +30,7 @@ pub struct ClusterReport {
     pub system: Option<SystemReport>,
     /// An error that has left the measurements intact.
     pub failure: Option<DriveError>,
-    /// The longest wait of a client, or for a member. [`Self::faults`] finds it, if the point has a timeline.
+    /// The longest outage, however short. [`Self::faults`] finds it, if the point has a timeline.
     pub longest_wait_ns: u64,
     /// The events of a simulation; 0 in real time.
     pub simulated_events: u64,
@@ -105,16 +105,12 @@ impl ClusterReport {
             offer: offer.as_ref(),
             writes: &writes,
         };
-        let (effects, others) = evidence.effects();
+        let (effects, others, longest_wait_ns) = evidence.effects();
         let faults = (0..faults.len()).map(|index| evidence.with_recovery(index, &effects, &others)).collect();
-        self.longest_wait_ns = evidence.longest_wait_ns();
+        self.longest_wait_ns = longest_wait_ns;
         (timeline.effects, timeline.other_outages) = (effects, others);
         match &self.system {
-            Some(system) if point.observes_faults() => {
-                let waits = system.by_member.waits.iter().map(|wait| wait.length_within(window));
-                self.longest_wait_ns = waits.fold(self.longest_wait_ns, u64::max);
-                observed::of(system, window, timeline)
-            }
+            Some(system) if point.observes_faults() => observed::of(system, window, timeline),
             _ => faults,
         }
     }

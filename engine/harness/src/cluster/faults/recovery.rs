@@ -80,7 +80,7 @@ impl Aftermath<'_> {
             return None;
         }
         let excess = |slice: u64| {
-            let (slow, all) = self.timeline.slower_than(slice as usize, 2 * usual_ns);
+            let (slow, all) = self.timeline.times.slower_than(slice as usize, 2 * usual_ns);
             // A single slow command may be chance.
             (all > 0).then(|| slow as f64 / all.max(3) as f64 - 0.01)
         };
@@ -95,7 +95,7 @@ impl Aftermath<'_> {
         // The commands that an outage held up all end in one slice, which alone is too short to count.
         let reaches_p99 = |outage: &Outage| {
             let during = outage.at_ns / SLICE_NS..=end_of(outage) / SLICE_NS + 1;
-            let counts = during.map(|slice| self.timeline.slower_than(slice as usize, 2 * usual_ns));
+            let counts = during.map(|slice| self.timeline.times.slower_than(slice as usize, 2 * usual_ns));
             let (slow, all) = counts.fold((0, 0), |(slow, all), (more, of)| (slow + more, all + of));
             100 * slow > all
         };

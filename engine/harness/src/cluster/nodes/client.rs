@@ -41,7 +41,10 @@ pub(crate) fn client(point: &Point, id: NodeId, seed: u64, record: RecordOptions
     if let Some(max_bytes) = point.read_window_bytes() {
         client.limit_unanswered_reads(max_bytes);
     }
-    keep_records(record, &mut client);
+    if !point.load.retries {
+        client.never_retry();
+    }
+    keep_records(point, id, record, &mut client);
     tell_distances(point, id, &mut client);
 
     let home = point.home_of(index).map(|home| NodeId(home as u32));
@@ -109,7 +112,7 @@ fn place_groups(point: &Point, client: &mut Client) {
     }
 }
 
-fn keep_records(record: RecordOptions, client: &mut Client) {
+fn keep_records(point: &Point, id: NodeId, record: RecordOptions, client: &mut Client) {
     if record.fates {
         client.keep_fates();
     }
@@ -117,7 +120,9 @@ fn keep_records(record: RecordOptions, client: &mut Client) {
         client.keep_trace();
     }
     if record.timeline {
-        client.keep_timeline();
+        let regions = point.region_names();
+        let region = regions.iter().position(|region| Some(region) == regions.get(id.0 as usize));
+        client.keep_timeline(region.filter(|_| point.has_clients_in_several_regions()));
     }
 }
 

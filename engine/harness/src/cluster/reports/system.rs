@@ -8,7 +8,7 @@ use std::time::{Duration, SystemTime};
 use bytes::Bytes;
 use hdrhistogram::Histogram;
 use quorumbench_machines::process::syncs::BlindSpot;
-use quorumbench_node::measure::{Wait, Window, histogram};
+use quorumbench_node::measure::{Staleness, Window, histogram};
 use quorumbench_protocols::Nanos;
 use serde::{Deserialize, Serialize};
 
@@ -28,10 +28,8 @@ pub struct SystemReport {
     /// The bytes that the point was allowed to write at its start, and their limit in words.
     pub allowance: Option<(u64, String)>,
     pub counts: RequestCounts,
-    /// The error of the last command in the window that failed for good. The client counts such commands among its errors.
+    /// The last error in the window that failed a command; in a running cluster, the last of any.
     pub last_error: Option<String>,
-    /// The last error in the window after which a command to a running cluster was sent again.
-    pub retried_error: Option<String>,
     pub window: Option<Window>,
     /// The start of that window on this machine's calendar, for a running cluster.
     pub began_at: Option<SystemTime>,
@@ -52,8 +50,8 @@ pub struct SystemReport {
     /// The command that removes the point's keys from a running cluster, if one is known.
     pub removal: Option<String>,
     pub by_member: MemberRecords,
-    /// The long waits for single shards, which the clients' own timers miss while other shards serve.
-    pub shard_waits: Vec<Wait>,
+    /// `None` unless the load reads from replicas.
+    pub staleness: Option<Staleness>,
     pub trial: TrialFindings,
     /// The warm-up before the load; `None` for a user's cluster.
     pub warm_up: Option<WarmUp>,

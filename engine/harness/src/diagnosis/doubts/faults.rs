@@ -243,8 +243,14 @@ fn usual_gap_ns(result: &PointRecord) -> f64 {
     2.0 * result.offered_per_s.map_or(2.0 * result.response_ns.p50 as f64, |_| by_chance)
 }
 
-/// Describes a fault by the role that its target had when it began.
+/// Describes a fault, with its number if there are several.
 fn event(result: &PointRecord, index: usize) -> String {
+    let event = fault_text(result, index);
+    if result.faults.len() > 1 { format!("{event} (fault {} of {})", index + 1, result.faults.len()) } else { event }
+}
+
+/// Describes a fault by the role that its target had when it began.
+pub fn fault_text(result: &PointRecord, index: usize) -> String {
     let fault = &result.faults[index];
     let elections = result.events.iter().filter(|event| event.kind == "leader" && Some(event.at_ns) <= fault.at_ns);
     let leader = elections.max_by_key(|event| event.at_ns).map(|event| event.node);
@@ -257,7 +263,7 @@ fn event(result: &PointRecord, index: usize) -> String {
         _ if ["", "1"].contains(&&*result.axis("groups")) && !result.chosen.contains_key("groups") => "the leader",
         _ => "a leader",
     };
-    let event = match FaultInfo::named(&fault.kind).map(|info| (info.effect, info.text)) {
+    match FaultInfo::named(&fault.kind).map(|info| (info.effect, info.text)) {
         Some((FaultEffect::Cut, _)) if whom.starts_with("each link") => {
             whom.replacen("each link", "the links", 1) + " were cut"
         }
@@ -267,6 +273,5 @@ fn event(result: &PointRecord, index: usize) -> String {
         Some((_, FaultText::Fixed(text))) => text.to_owned(),
         None if fault.kind == OBSERVED => whom.to_owned(),
         None => format!("the fault {}", fault.kind),
-    };
-    if result.faults.len() > 1 { format!("{event} (fault {} of {})", index + 1, result.faults.len()) } else { event }
+    }
 }

@@ -245,10 +245,15 @@ impl WarningKind {
         }
     }
 
+    /// Returns the metric that counts a loss or violation.
+    pub fn counter(&self) -> Metric {
+        Metric::known(self.measured_by[0])
+    }
+
     /// Returns the sum of a loss or violation in these lines.
     pub fn counted(&self, lines: &[Json]) -> Option<Found> {
         let Source::LossOrViolation(whole) = self.source else { return None };
-        let metric = Metric::known(self.code);
+        let metric = self.counter();
         let size = Some(lines.iter().filter_map(|line| metric.of(line)).sum::<f64>()).filter(|&sum| sum > 0.0)?;
         let whole = whole.map(|place| lines.iter().filter_map(|line| line.pointer(place)?.as_f64()).sum::<f64>());
         let whole = whole.map(|whole| format!(" of {}", thousands(whole))).unwrap_or_default();

@@ -14,6 +14,7 @@ pub mod reference;
 mod repetition;
 mod table;
 
+pub use faults::fault_text;
 pub use kind::{Found, Source, Telling, WarningKind, WarningSeverity, stored_stall};
 pub use kind::{found, loss_or_violation, stall, warning};
 pub use repetition::Repetition;
@@ -66,8 +67,8 @@ impl Doubt {
     /// Returns whether a metric with this doubt keeps no limit. A condition such as `errors<10` allows what its metric measures.
     pub fn fails(&self, metric: Metric, limited: &[Metric]) -> bool {
         let is_allowed = limited.iter().any(|limited| self.kind.measured_by.contains(&limited.name));
-        // The metrics of a fault measure just the service that it cost.
-        let is_measured = metric.is_of_faults() && self.kind.is_of_overload;
+        // The metrics of a fault, and those of a phase, measure just the service in that time.
+        let is_measured = (metric.is_of_faults() || metric.phase().is_some()) && self.kind.is_of_overload;
         self.kind.severity == WarningSeverity::Failing && !is_allowed && !is_measured
     }
 

@@ -48,7 +48,7 @@ pub fn page() -> String {
     }
     text += LOSSES_AND_VIOLATIONS;
     for kind in warning_kinds().filter(|kind| matches!(kind.source, Source::LossOrViolation(_))) {
-        let _ = writeln!(text, "| `{}` | {} | {} |", kind.code, Metric::known(kind.code).definition, effect(kind));
+        let _ = writeln!(text, "| `{}` | {} | {} |", kind.code, kind.counter().definition, effect(kind));
     }
     text
 }

@@ -65,9 +65,10 @@ fn overloaded(repetition: &Repetition<'_>) -> Option<String> {
         return (shows_queue && record.is_behind()).then(|| overload_text(record.completed_per_s / due.max(1.0)));
     };
     let tally = &measured.recording.tally;
-    // Commands that a system has failed have a warning of their own, and build no queue.
+    // Commands that have failed have a warning of their own, and build no queue.
     let ended = (tally.completed + record.errors) as f64;
-    let have_failed = measured.server_error().is_some() && !is_short(ended, record.commands as f64);
+    let have_failed =
+        (measured.server_error().is_some() || !point.load.retries) && !is_short(ended, record.commands as f64);
     if have_failed || shows_queue && !record.has_growing_queue() {
         return None;
     }

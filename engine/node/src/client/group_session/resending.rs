@@ -9,7 +9,6 @@ use super::GroupSession;
 use super::kinds::EndedBatch;
 use crate::client::flights::{Copies, InFlightBatch};
 use crate::client::{MAX_REDIRECTS, PROBE_PAUSE_NS, SEARCH_PAUSE_NS, Setback, Shared, Stage};
-use crate::load::error_reply::ErrorReply;
 use crate::load::probe::{LeaderProbe, PING};
 use crate::measure::Ending;
 
@@ -17,6 +16,10 @@ use crate::measure::Ending;
 const PINGS_PER_RESEND: u64 = 10;
 /// The longest wait for an answer, as a multiple of that time. An outage would otherwise lengthen the next one.
 const MAX_BACKOFF: u64 = 16;
+/// The errors of a client without retries.
+const NO_LEADER: &str = "there is no leader";
+const REFUSED: &str = "the command was refused";
+const LOST: &str = "the connection or the leader was lost";
 
 impl GroupSession {
     /// Handles a replica that does not lead, or that leads and lacks this batch. Resends the batch at once if the leader is
@@ -87,20 +90,10 @@ impl GroupSession {
         }
     }
 
-    /// Gives up a batch that got an error, or sends it again.
-    #[cold]
-    pub(super) fn on_error(&mut self, now: Nanos, ErrorReply { sequence, is_final }: ErrorReply, shared: &mut Shared) {
-        if self.flights.get_mut(sequence).is_none_or(|flight| flight.answered) {
+    fn postpone(&mut self, now: Nanos, sequence: u64, shared: &mut Shared) {
+        if self.fails_without_retry(now, sequence, if self.is_leaderless { NO_LEADER } else { REFUSED }, shared) {
             return;
         }
-        if is_final {
-            return self.give_up_batch(now, sequence, shared);
-        }
-        self.send_again(now, sequence, false, shared);
-        shared.retry_by(self.retries.next_at());
-    }
-
-    fn postpone(&mut self, now: Nanos, sequence: u64, shared: &mut Shared) {
         // A new leader answers the probes at once. Copies after each short pause would fill the links that its election needs.
         let is_probing = self.is_leaderless && self.route.home.is_none() && shared.usual_wait_ns.is_some();
         if let Some(flight) = self.flights.get_mut(sequence) {
@@ -323,7 +316,9 @@ impl GroupSession {
         }
         for sequence in timed_out {
             let was_refused = self.flights.get_mut(sequence).is_some_and(|flight| flight.refused);
-            self.send_again(now, sequence, was_refused, shared);
+            if !self.fails_without_retry(now, sequence, LOST, shared) {
+                self.send_again(now, sequence, was_refused, shared);
+            }
         }
         if shared.resends_on_evidence && self.route.home.is_some() && self.route.target != target {
             self.resend_all(now, |flight| flight.to == target && flight.needs_leader(anywhere), shared);
@@ -343,13 +338,15 @@ impl GroupSession {
         let lost = self.flights.unanswered().filter(|(_, flight)| lost(flight));
         let lost: Vec<_> = lost.map(|(sequence, flight)| (sequence, flight.refused || flight.refusals > 0)).collect();
         for (sequence, was_refused) in lost {
-            self.send_again(now, sequence, was_refused, shared);
+            if !self.fails_without_retry(now, sequence, LOST, shared) {
+                self.send_again(now, sequence, was_refused, shared);
+            }
         }
         shared.retry_by(self.retries.next_at());
     }
 
     /// Sends and counts another copy of a batch. Unless it `was_refused`, the last copy may have been executed.
-    fn send_again(&mut self, now: Nanos, sequence: u64, was_refused: bool, shared: &mut Shared) {
+    pub(super) fn send_again(&mut self, now: Nanos, sequence: u64, was_refused: bool, shared: &mut Shared) {
         let retry_at = now + self.patience_ns(shared);
         let Some(flight) = self.flights.get_mut(sequence) else { return };
         flight.retry_at = retry_at;
@@ -407,7 +404,7 @@ impl GroupSession {
         self.flights.forget_settled();
     }
 
-    fn give_up_batch(&mut self, now: Nanos, sequence: u64, shared: &mut Shared) {
+    pub(super) fn give_up_batch(&mut self, now: Nanos, sequence: u64, shared: &mut Shared) {
         let flight = self.flights.get(sequence);
         debug_assert!(!flight.answered, "each turn forgets what is settled");
         shared.in_flight -= flight.commands as usize;

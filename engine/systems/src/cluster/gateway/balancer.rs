@@ -2,9 +2,9 @@
 //!
 //! The routings are models of those clients:
 //!
-//! - A command waits at its member until it gets a response or an error. After an error it is held until another
-//!   command succeeds or it is picked as a probe, and is sent again 5 ms after that.
-//! - `load.timeout` sets a deadline; `load.resend` and `reads.followers` have no effect.
+//! - A command waits at its member until it gets a response or an error. After an error it is held until a
+//!   retry succeeds or it is picked as a probe, and is sent again 5 ms after that.
+//! - `load.timeout` sets a deadline; a time in `load.resend` has no effect, and neither has `reads.followers`.
 //! - A lost member is dialled again every 20 ms, without a backoff.
 //! - A session moves straight to a member that is up, and returns to its own member as soon as it can, so that each
 //!   member stays measured. The Java client tries one member after each sleep, so it can take longer.

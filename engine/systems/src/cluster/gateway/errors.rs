@@ -1,18 +1,20 @@
 //! Commands that get an error, or no response.
 //!
-//! If a fault or an election explains the error, the command is sent again. Otherwise it has failed, and the client counts it among
-//! its errors. In a user's cluster any error may come from a fault.
+//! Each error is counted. If a fault or an election explains it, the command is sent again, unless the client does not retry. Otherwise
+//! it has failed. In a user's cluster any error may come from a fault.
 //!
-//! Commands that are to be sent again wait until another one succeeds. Meanwhile, one at a time probes for all.
+//! Commands that are to be sent again wait. One at a time probes for all, no more often than the load sends new ones. If a retry
+//! succeeds, others follow it, as far as a budget allows: one for each command that had an error, and two for each that recovered.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use std::io;
 use std::time::Duration;
 
+use bytes::Bytes;
 use quorumbench_config::text::time_text;
-use quorumbench_node::load::error_reply::ErrorReply;
+use quorumbench_node::load::error_reply::{ErrorAction, ErrorReply};
 use quorumbench_node::load::request::Request;
-use quorumbench_protocols::Nanos;
+use quorumbench_protocols::{Frame, Nanos};
 
 use super::super::service::MAX_RESPONSE_TIME;
 use super::{Gateway, OpenRequest, RequestPurpose};
@@ -23,10 +25,17 @@ use crate::adapter::SystemReply;
 pub(super) struct Retries {
     /// The commands that wait for the next status of the leader, which may show an election.
     undecided: VecDeque<FailedCommand>,
-    /// The writes and the reads that wait to be sent again.
+    decide_at: Nanos,
+    /// The writes and the reads that wait to be sent again. The last of each is the next probe.
     held: [VecDeque<FailedCommand>; 2],
-    held_since: Nanos,
+    /// The time of the first error of each command that was held, and has not ended.
+    failing_since: BTreeMap<u64, Nanos>,
+    /// The number of held commands that may follow a successful retry.
+    budget: usize,
+    probed_at: Nanos,
     probe_at: Nanos,
+    /// The time of the last write and of the last read that succeeded.
+    succeeded_at: [Nanos; 2],
     /// The time of the next search for requests that will get no response.
     expire_at: Nanos,
     /// The time at which the newest acknowledged write was sent: as of now, and as of that search.
@@ -49,7 +58,15 @@ struct FailedCommand {
 impl Retries {
     /// Returns the time at which [`Gateway::tend_retries`] has work.
     pub(super) fn deadline(&self) -> Nanos {
-        if self.undecided.is_empty() && self.held.iter().all(VecDeque::is_empty) { Nanos::NEVER } else { self.probe_at }
+        let decide_at = if self.undecided.is_empty() { Nanos::NEVER } else { self.decide_at };
+        if self.held.iter().all(VecDeque::is_empty) { decide_at } else { decide_at.min(self.probe_at) }
+    }
+
+    /// Forgets the commands below a sequence, which the client no longer awaits.
+    pub(super) fn forget_below(&mut self, sequence: u64) {
+        while let Some(first) = self.failing_since.first_entry().filter(|first| *first.key() < sequence) {
+            first.remove();
+        }
     }
 }
 
@@ -67,20 +84,24 @@ impl Gateway {
             failed_at: self.clock.now(),
             error: reply.error().unwrap_or_default().into(),
         };
+        let retries = self.service.point.load.retries;
         if self.balancer.is_none() {
             self.links[link].failing_since.get_or_insert(command.failed_at);
             self.service.board.lock().note_write_error(link);
             // While the batch counts as open, the client's own copies of it are dropped.
             self.links[link].batches.extend(elections.map(|elections| (sequence, elections)));
-        } else if !command.is_refused && !command.is_read && !self.service.control.stopped() {
+        } else if !command.is_refused && !command.is_read && retries && !self.service.control.stopped() {
             self.meter.record_unknown(sequence, request.sent_at);
         }
         if self.service.is_attached && !command.error.is_empty() && self.is_measured(command.sent_at) {
             *self.service.last_error.lock() = Some(command.error.clone());
         }
-        if matches!(reply, SystemReply::Retry(_) | SystemReply::LoginExpired) {
+        if matches!(reply, SystemReply::LoginExpired) || command.error.is_empty() {
             self.retry(&command);
-        } else if !command.is_refused && !self.service.may_have_fault() {
+        } else if retries && matches!(reply, SystemReply::Retry(_)) {
+            self.tell_error(link, sequence, ErrorAction::Count, &command.error);
+            self.retry(&command);
+        } else if !retries || !command.is_refused && !self.service.may_have_fault() {
             self.fail(command);
         } else if self.is_explained(&command) {
             self.hold(command);
@@ -90,14 +111,44 @@ impl Gateway {
         }
     }
 
-    /// Sends the commands again that have waited for one of their kind to succeed.
-    pub(super) fn release_retries(&mut self, is_read: bool, sent_at: Nanos) {
+    /// Counts the error of a request whose connection is closed. A client that retries learns of that connection, and sends it again.
+    pub(super) fn on_lost_request(&mut self, link: usize, request: &OpenRequest, cause: &str) {
+        if let RequestPurpose::Batch(sequence, _) = request.purpose {
+            let action = if self.service.point.load.retries { ErrorAction::Count } else { ErrorAction::Fail };
+            self.tell_error(link, sequence, action, cause);
+        }
+    }
+
+    /// Handles a command that has succeeded. If it was held, so may those that failed before it was sent.
+    pub(super) fn release_retries(&mut self, sequence: u64, is_read: bool, sent_at: Nanos) {
+        let (kind, now) = (usize::from(is_read), self.now);
         if !is_read {
             self.retries.newest_write_at[0] = self.retries.newest_write_at[0].max(sent_at);
         }
-        while let Some(command) = self.retries.held[usize::from(is_read)].pop_front() {
-            self.retry(&command);
+        let silent_since = std::mem::replace(&mut self.retries.succeeded_at[kind], now);
+        if self.retries.failing_since.is_empty() {
+            return;
         }
+        let [shortest_ns, pause_ns] = self.probe_pauses_ns(now);
+        let Retries { failing_since, held, budget, probe_at, probed_at, .. } = &mut self.retries;
+        if failing_since.remove(&sequence).is_none() {
+            // The first success after a silence is a sign that the outage is over.
+            if now >= silent_since + pause_ns {
+                *probe_at = (*probed_at + shortest_ns).min(*probe_at);
+            }
+            return;
+        }
+        *budget += 2;
+        // The commands that have failed again since then go to the back, so that each is looked at once.
+        let mut released = Vec::new();
+        for _ in 0..held[kind].len().min(*budget) {
+            match held[kind].pop_front() {
+                Some(command) if command.failed_at <= sent_at => released.push(command),
+                later => held[kind].extend(later),
+            }
+        }
+        *budget = budget.saturating_sub(released.len().max(1));
+        released.iter().for_each(|command| _ = self.retry(command));
     }
 
     /// Decides on the commands for which a status has arrived, and sends a probe of each kind.
@@ -118,15 +169,30 @@ impl Gateway {
                 self.fail(command);
             }
         }
-        for kind in 0..self.retries.held.len() {
-            // The client may have given up the older ones.
-            while let Some(command) = self.retries.held[kind].pop_back()
-                && !self.retry(&command)
-            {}
+        self.retries.decide_at = now + MIN_PROBE_PAUSE_NS;
+        if now < self.retries.probe_at {
+            return;
         }
-        let is_held = self.retries.held.iter().any(|held| !held.is_empty());
-        let outage_ns = if is_held { now.saturating_since(self.retries.held_since) } else { 0 };
-        self.retries.probe_at = now + MIN_PROBE_PAUSE_NS.max(outage_ns / OUTAGE_PER_PROBE_PAUSE);
+        let mut probes = 0;
+        for kind in 0..self.retries.held.len() {
+            // The client may have given up a command, or sent it again by itself.
+            while let Some(command) = self.retries.held[kind].pop_back() {
+                if self.retry(&command) && self.retries.failing_since.contains_key(&command.sequence) {
+                    probes += 1;
+                    break;
+                }
+            }
+        }
+        (self.retries.probed_at, self.retries.probe_at) = (now, now + probes * self.probe_pauses_ns(now)[1]);
+    }
+
+    /// Returns the shortest pause between two probes that the load allows, and the present one.
+    fn probe_pauses_ns(&self, now: Nanos) -> [u64; 2] {
+        let load = &self.service.point.load;
+        let arrival_ns = load.arrival.rate().map_or(0, |rate| (1e9 * load.clients as f64 / rate) as u64);
+        let shortest_ns = MIN_PROBE_PAUSE_NS.max(arrival_ns);
+        let outage_ns = self.retries.failing_since.values().next().map_or(0, |&since| now.saturating_since(since));
+        [shortest_ns, shortest_ns.max(MAX_PROBE_PAUSE_NS.min(outage_ns / OUTAGE_PER_PROBE_PAUSE))]
     }
 
     /// Ends the requests that the client has given up, and those that the member has lost. Each would keep a connection for ever.
@@ -192,31 +258,45 @@ impl Gateway {
     }
 
     fn hold(&mut self, command: FailedCommand) {
-        if self.retries.held.iter().all(VecDeque::is_empty) {
-            self.retries.held_since = command.failed_at;
+        self.tell_error(command.link, command.sequence, ErrorAction::Count, &command.error);
+        let Retries { held, failing_since, budget, .. } = &mut self.retries;
+        if failing_since.is_empty() {
+            *budget = 0;
         }
-        self.retries.held[usize::from(command.is_read)].push_back(command);
+        let held = &mut held[usize::from(command.is_read)];
+        if *failing_since.entry(command.sequence).or_insert(command.failed_at) == command.failed_at {
+            *budget += 1;
+            held.push_back(command);
+        } else {
+            // A command that keeps failing must not probe for those that could succeed.
+            held.push_front(command);
+        }
     }
 
     /// Makes the client send a command again. Returns false if it has done so by itself.
     fn retry(&mut self, command: &FailedCommand) -> bool {
         let (sequence, from) = (command.sequence, self.sender(command.link));
         let is_awaited = self.close_batch(command);
-        if is_awaited && (command.is_refused || self.balancer.is_some()) {
+        if is_awaited && self.service.point.load.retries && (command.is_refused || self.balancer.is_some()) {
             self.tell(Request::Busy { sequence }.head(from));
         } else if is_awaited {
-            self.tell(ErrorReply { sequence, is_final: false }.head(from));
+            self.tell_error(command.link, sequence, ErrorAction::Resend, "");
         }
         is_awaited
     }
 
     fn fail(&mut self, command: FailedCommand) {
         if self.close_batch(&command) {
-            self.tell(ErrorReply { sequence: command.sequence, is_final: true }.head(self.sender(command.link)));
+            self.tell_error(command.link, command.sequence, ErrorAction::Fail, &command.error);
             if self.is_measured(command.sent_at) {
                 *self.service.last_error.lock() = Some(command.error);
             }
         }
+    }
+
+    pub(super) fn tell_error(&mut self, link: usize, sequence: u64, action: ErrorAction, text: &str) {
+        let head = ErrorReply { sequence, action }.head(self.sender(link));
+        self.frames.push(Frame { head, body: Bytes::copy_from_slice(text.as_bytes()).into() });
     }
 
     /// Lets the batch of a command no longer count as open. Returns false if another copy has taken its place.
@@ -229,8 +309,9 @@ impl Gateway {
 }
 
 const MIN_PROBE_PAUSE_NS: u64 = 10_000_000;
-/// The pause between two probes grows with the outage, whose length is then known to half a percent.
-const OUTAGE_PER_PROBE_PAUSE: u64 = 200;
+const MAX_PROBE_PAUSE_NS: u64 = 250_000_000;
+/// The pause between two probes grows with the outage, whose length is then known to 2 %.
+const OUTAGE_PER_PROBE_PAUSE: u64 = 50;
 /// The longest wait for a status that could explain an error.
 const MAX_DOUBT_NS: u64 = 1_000_000_000;
 /// The time after an outage in which errors still belong to it, besides an election timeout.

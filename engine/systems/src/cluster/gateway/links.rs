@@ -13,7 +13,7 @@ use crate::adapter::connection::MemberConnection;
 impl Gateway {
     /// Replaces a connection in `lines` that its member has closed, as a pool does in HTTP. The client keeps its leader, and only
     /// sends the open commands again. Returns false if the link is to count as down.
-    pub(super) fn reconnect(&mut self, index: usize) -> bool {
+    pub(super) fn reconnect(&mut self, index: usize, cause: &str) -> bool {
         let (link, now) = (&self.links[index], self.clock.now());
         let has_worked = |connection: &MemberConnection| {
             !connection.is_pool()
@@ -29,7 +29,7 @@ impl Gateway {
         let mut open: Vec<u64> = self.links[index].open.keys().copied().collect();
         open.sort_unstable();
         for id in open {
-            let handled = self.on_reply(index, id, &mut SystemReply::Retry(String::new()));
+            let handled = self.on_reply(index, id, &mut SystemReply::Retry(cause.into()));
             self.stop_on_error(handled);
         }
         self.links[index].failing_since = None;
@@ -67,10 +67,11 @@ impl Gateway {
     }
 
     /// Closes a link. The outcome of its open writes stays unknown.
-    pub(super) fn hang_up(&mut self, index: usize) {
+    pub(super) fn hang_up(&mut self, index: usize, cause: &str) {
         let fresh = MemberLink { member: self.links[index].member, used_at: self.clock.now(), ..MemberLink::default() };
         for request in std::mem::replace(&mut self.links[index], fresh).open.into_values() {
             self.abandon(index, &request);
+            self.on_lost_request(index, &request, cause);
         }
     }
 
@@ -99,12 +100,13 @@ impl Gateway {
             }
             if is_silent || self.is_useless(index) {
                 self.set_up(index, false);
-                self.hang_up(index);
+                self.hang_up(index, if is_silent { "the member stopped responding" } else { "the member has moved" });
             }
             // A load balancer may give a new connection to a member that takes the commands.
             let is_failing = self.links[index].failing_since.is_some_and(|since| now > since + MAX_FAILING_NS);
             if is_failing && self.service.is_attached && self.balancer.is_none() {
-                self.reconnect(index);
+                // The requests that are open on it have had no error of their own.
+                self.reconnect(index, "");
             }
             let link = &mut self.links[index];
             let idle_ns = now.saturating_since(link.used_at);

@@ -20,6 +20,11 @@ impl Gateway {
         let version = reply.take_version();
         // Only an earlier copy of an insert can have created its key.
         let reply = if matches!(reply, SystemReply::Exists) { &SystemReply::Done } else { &*reply };
+        let passing = match reply {
+            SystemReply::Failed(why) if self.may_pass() => Some(SystemReply::Unknown(why.clone())),
+            _ => None,
+        };
+        let reply = passing.as_ref().unwrap_or(reply);
         let has_failed = reply.error().is_some() || matches!(reply, SystemReply::Failed(_));
         let elections = self.end_request(index, &request, !has_failed);
         match (request.purpose, reply) {
@@ -27,7 +32,7 @@ impl Gateway {
             (RequestPurpose::Batch(..), _) if has_failed => self.on_error(index, &request, elections, reply),
             (RequestPurpose::Batch(sequence, _), _) if request.then.is_none() => {
                 self.answer(index, sequence, reply, version);
-                self.on_success(&request, reply);
+                self.on_success(sequence, &request, reply);
                 // A follower may serve reads, and refuse writes.
                 if matches!(reply, SystemReply::Done) || self.service.point.read_share() >= 1.0 {
                     self.links[index].failing_since = None;
@@ -61,7 +66,13 @@ impl Gateway {
         Ok(())
     }
 
-    /// Accounts for a request whose connection is closed. The outcome of a write stays unknown.
+    /// Returns whether an error that would end the run may be one of a member that is restarting. The run's first requests have shown
+    /// that the description and the credentials are right. The built-in systems tell such errors from others themselves.
+    pub(super) fn may_pass(&self) -> bool {
+        self.service.point.has_own_wire() && self.service.may_have_fault() && self.service.control.window().is_some()
+    }
+
+    /// Accounts for a request that will get no reply. The outcome of a write stays unknown.
     pub(super) fn abandon(&mut self, index: usize, request: &OpenRequest) {
         self.end_request(index, request, false);
         self.note_effect(request);
@@ -71,6 +82,7 @@ impl Gateway {
         // Behind a balancer the client has no timer, and retries as an application does after an error.
         if let RequestPurpose::Batch(sequence, stream) = request.purpose
             && self.balancer.is_some()
+            && self.service.point.load.retries
             && !self.service.control.stopped()
         {
             self.tell(Request::Busy { sequence }.head(BALANCER));
@@ -104,8 +116,6 @@ impl Gateway {
         let now = self.now;
         if has_succeeded {
             self.meter.succeed(sequence, now);
-            // A write that waits for a read of its key has not succeeded yet.
-            self.shards.iter_mut().filter(|_| request.then.is_none()).for_each(|shards| shards.succeed(sequence, now));
         }
         if self.is_measured(request.sent_at) {
             self.meter.record_request(index, now.saturating_since(request.sent_at), has_succeeded);
@@ -124,7 +134,7 @@ impl Gateway {
         self.frames.push(Frame { head: answer.head(self.sender(index)), body: result(&self.service, reply, version) });
     }
 
-    fn on_success(&mut self, request: &OpenRequest, reply: &SystemReply) {
+    fn on_success(&mut self, sequence: u64, request: &OpenRequest, reply: &SystemReply) {
         let now = self.now;
         let is_read = matches!(reply, SystemReply::Value(_));
         let took_ns = now.saturating_since(request.sent_at);
@@ -134,7 +144,13 @@ impl Gateway {
         if !is_read || self.quickest_ns[0].is_none() {
             self.succeeded = self.succeeded.max(Some(request.sent_at));
         }
-        self.release_retries(is_read, request.sent_at);
+        self.release_retries(sequence, is_read, request.sent_at);
+        if let (SystemReply::Done, Some(value), Some(samples)) =
+            (reply, request.sampled_value, self.service.samples.get())
+        {
+            let replicas = || if self.is_measured(now) { self.service.replicas() } else { Vec::new() };
+            samples.note_acknowledged(now, request.key, value, self.entry.1, replicas);
+        }
         if let SystemReply::Value(Some(value)) = reply
             && !value.is_empty()
             && !self.value_bytes.contains(&value.len())

@@ -7,6 +7,7 @@ use std::io;
 use quorumbench_config::spec::EntryName;
 use quorumbench_node::load::KvCommand;
 use quorumbench_node::load::batch::{BatchHead, Commands};
+use quorumbench_node::load::error_reply::ErrorAction;
 use quorumbench_node::load::kv::Swap;
 use quorumbench_node::load::probe::{LeaderProbe, PING};
 use quorumbench_node::load::request::Request;
@@ -24,7 +25,7 @@ impl Gateway {
         if let Some(batch) = BatchHead::read(body) {
             let now = self.now;
             self.meter.give_up_below(settled(&batch), now);
-            self.shards.iter_mut().for_each(|shards| shards.give_up_below(settled(&batch), now));
+            self.retries.forget_below(settled(&batch));
             if let Some(times) = &mut self.first_sent {
                 times.entry(batch.sequence).or_insert(now);
                 while times.first_key_value().is_some_and(|(&first, _)| first < settled(&batch)) {
@@ -98,6 +99,10 @@ impl Gateway {
             if self.service.is_attached && entry.is_some_and(|entry| self.links[entry].is_up) {
                 self.changes.push(ConnectionChange::new(NodeId(member as u32), false));
             }
+            if let Some(batch) = BatchHead::read(body).filter(|it| it.commands > 0 && !self.service.point.load.retries)
+            {
+                self.redirect_or_fail(member, batch.sequence);
+            }
             return Ok(());
         }
         if head.kind == PING {
@@ -139,6 +144,17 @@ impl Gateway {
         let stream = MemberStream { endpoint: member, is_read: mode.is_some() };
         self.meter.route(sequence, stream, self.now);
         self.send_batch(member, stream, head, body)
+    }
+
+    /// Handles a command for a member that cannot be reached, if the client would not send it again.
+    fn redirect_or_fail(&mut self, member: usize, sequence: u64) {
+        match self.entry.0.filter(|&entry| self.links[entry].is_up) {
+            Some(entry) => {
+                let leader = Some(NodeId(entry as u32));
+                self.tell(Request::Redirect { sequence, leader }.head(NodeId(member as u32)));
+            }
+            None => self.tell_error(member, sequence, ErrorAction::Fail, "no connection to a leader"),
+        }
     }
 
     /// Returns the member that a read preference chooses for a read; `None` for any other frame, or if no such member serves.

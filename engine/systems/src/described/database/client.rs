@@ -53,7 +53,7 @@ pub(crate) const POOL: OwnSetting = OwnSetting::new(
     "pool",
     SettingForm::Pool,
     "32",
-    "connections to each member, which the clients share; auto opens more while they are the bottleneck",
+    "connections to each member, which the clients share; auto opens more while they are the bottleneck; 0 for a new connection for each command",
 );
 pub(super) const PIPELINE: OwnSetting = OwnSetting::new(
     "pipeline",

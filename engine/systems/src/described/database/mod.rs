@@ -59,6 +59,15 @@ impl Database {
         }
     }
 
+    /// Lists the keys that decide when a write is acknowledged. `PostgreSQL` has those in its server.
+    pub(crate) const fn write_concern(self) -> &'static [&'static str] {
+        match self {
+            Self::Resp => &["wait"],
+            Self::Postgres => &[],
+            Self::MongoDb => &["w", "journal"],
+        }
+    }
+
     pub(super) fn facts(self) -> SystemFacts {
         let facts = SystemFacts {
             usual_port: Some(self.usual_port()),

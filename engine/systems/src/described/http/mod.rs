@@ -1,6 +1,7 @@
 //! A connection in HTTP/1.1. It has one request open at a time, since servers handle pipelined requests one after another.
 
 use std::io;
+use std::time::{Duration, Instant};
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
@@ -28,6 +29,10 @@ pub(super) struct HttpSession {
     absent_key: Option<String>,
     /// True once the connection is to carry no further request.
     is_closing: bool,
+    /// The time of the first error since the last success.
+    failing_since: Option<Instant>,
+    /// The time for which a connection to a running cluster may get only errors.
+    max_failing_time: Duration,
     /// Buffer for the body of a request.
     body: BytesMut,
 }
@@ -48,6 +53,8 @@ impl HttpSession {
             parser: ResponseParser::new(max_body_bytes),
             open: None,
             is_closing: false,
+            failing_since: None,
+            max_failing_time: if settings.is_for_upkeep { Duration::ZERO } else { MAX_FAILING_TIME },
             body: BytesMut::new(),
         }
     }
@@ -87,10 +94,11 @@ impl SystemSession for HttpSession {
             match self.open.take() {
                 Some((id, purpose)) => {
                     let reply = self.api.reply(purpose, &response, self.absent_key.is_some());
+                    self.failing_since = reply.error().map(|_| self.failing_since.unwrap_or_else(Instant::now));
                     // A load balancer may give a new connection to a member that takes the request.
                     self.is_closing |= self.absent_key.is_some()
                         && purpose != Purpose::Ping
-                        && reply.error().is_some()
+                        && self.failing_since.is_some_and(|since| since.elapsed() >= self.max_failing_time)
                         && response.retry_after.is_none();
                     buffers.replies.push((id, reply));
                 }
@@ -107,5 +115,7 @@ impl SystemSession for HttpSession {
     }
 }
 
+/// A new connection for each error would add to the load of a cluster that fails in part.
+const MAX_FAILING_TIME: Duration = Duration::from_millis(100);
 /// The key whose writes stand in for the status of a system that has none.
 const SPARE_KEY: &str = "quorumbench-status";

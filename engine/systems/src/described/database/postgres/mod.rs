@@ -15,6 +15,7 @@ use quorumbench_node::settings::quoting::brief;
 use quorumbench_protocols::SettingError;
 
 use super::client::{Client, NOT_LOGGED_IN, PIPELINE, POOL};
+use crate::adapter::pool::most_connections;
 use crate::adapter::tls::{SSLMODE, SslMode, has_tls};
 use crate::adapter::{MemberStatus, SessionBuffers, SystemReply, SystemRequest, SystemSession};
 use crate::described::encoding::{put_key, put_value, value_of};
@@ -92,6 +93,7 @@ struct Statement {
 impl Session {
     pub(super) fn new(client: &Client<'_>) -> Self {
         let table = client.table();
+        let pool = client.setting(POOL.name).parse().ok().and_then(|size| most_connections(size).try_into().ok());
         let statement = |name, text| Statement { name, text, is_prepared: false, may_exist: false };
         let put = format!("insert into {table} values ($1, $2) on conflict (k) do update set v = excluded.v");
         Self {
@@ -99,7 +101,7 @@ impl Session {
             system: client.system.into(),
             statements: [statement("p", put), statement("g", format!("select v from {table} where k = $1"))],
             table,
-            guarded_pool: client.setting(POOL.name).parse().ok().filter(|_| client.settings.is_attached()),
+            guarded_pool: pool.filter(|_| client.settings.is_attached()),
             is_for_status: client.is_for_status,
             has_one_address: client.has_one_address(),
             reads_at_followers: client.settings.reads_at_followers,
