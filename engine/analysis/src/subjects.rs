@@ -88,7 +88,7 @@ impl<'a> Subject<'a> {
         let has_fault_axes =
             result.axes.keys().any(|axis| (axis.starts_with("fault") || axis == "case") && !shared(axis));
         let what = match () {
-            () if is_running => "running".into(),
+            () if is_running => "a running cluster".into(),
             () if shared("replicas") => format!("{} members", result.axis("replicas")),
             () => "started".into(),
         };

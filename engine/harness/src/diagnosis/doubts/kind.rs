@@ -245,9 +245,9 @@ impl WarningKind {
         }
     }
 
-    /// Returns the metric that counts a loss or violation.
+    /// Returns the metric that counts a loss or violation. An error that a retry has cured is none.
     pub fn counter(&self) -> Metric {
-        Metric::known(self.measured_by[0])
+        Metric::known(if self.code == "errors" { "failed-commands" } else { self.code })
     }
 
     /// Returns the sum of a loss or violation in these lines.

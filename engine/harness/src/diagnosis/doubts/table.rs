@@ -47,7 +47,7 @@ pub const ENDLESS: &str = "endless";
 const GIVEN_UP: &str = "given_up";
 
 /// The metrics that count commands without a result.
-pub const ERRORS: &[&str] = &["failed-commands", "errors", "availability"];
+pub const ERRORS: &[&str] = &["errors", "failed-commands", "availability"];
 
 /// Warnings of the service, which come before those that families add.
 #[rustfmt::skip]
@@ -78,7 +78,7 @@ const SERVICE: &[WarningKind] = &[
     rules::overload::OVERLOADED,
     rules::overload::EARLY_OVERLOAD,
     found("dead_client", Commands(faults::dead_client)),
-    WarningKind { code: "errors", ..loss_or_violation(ERRORS, Some("/commands"), "had errors or timeouts").of_overload() },
+    loss_or_violation(ERRORS, Some("/commands"), "had errors or timeouts").of_overload(),
     loss_or_violation(&["shed", "availability"], Some("/commands"), "rejected commands").of_overload(),
     found(GIVEN_UP, Source::Metric).marks(Failing, "includes commands that failed or timed out").reaches(is_given_up).untold(),
     loss_or_violation(&["unsettled"], None, "left transactions unsettled").of_overload(),

@@ -21,7 +21,10 @@ impl Gateway {
         // Only an earlier copy of an insert can have created its key.
         let reply = if matches!(reply, SystemReply::Exists) { &SystemReply::Done } else { &*reply };
         let passing = match reply {
-            SystemReply::Failed(why) if self.may_pass() => Some(SystemReply::Unknown(why.clone())),
+            // The remedy after the quoted response is for an error that was there from the start.
+            SystemReply::Failed(why) if self.may_pass() => {
+                Some(SystemReply::Unknown(why.rfind("`; ").map_or(&why[..], |end| &why[..=end]).into()))
+            }
             _ => None,
         };
         let reply = passing.as_ref().unwrap_or(reply);
