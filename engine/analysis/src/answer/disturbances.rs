@@ -38,7 +38,7 @@ pub(super) struct Disturbance {
     lost_writes: Option<u64>,
 }
 
-/// The repetition in which an injected fault caused the longest wait.
+/// The repetition in which an injected fault caused the longest downtime or wait.
 #[derive(Debug, Serialize)]
 pub(super) struct WorstRepetition {
     disturbances: Vec<Disturbance>,
@@ -51,7 +51,7 @@ impl WorstRepetition {
     pub(super) fn of(group: &Group) -> Option<Self> {
         let longest_wait_ns = |result: &PointRecord| {
             let injected = result.effects.iter().zip(&result.faults).filter(|(_, fault)| fault.kind != OBSERVED);
-            injected.filter_map(|(effect, _)| Some(effect.disturbance.as_ref()?.longest_wait_ns)).max()
+            injected.filter_map(|(effect, fault)| fault.gap_ns.max(Some(effect.disturbance.as_ref()?.longest_wait_ns))).max()
         };
         let all =
             group.points.iter().flat_map(|point| point.lines.iter().zip(&point.results).map(move |it| (point, it)));
@@ -65,7 +65,7 @@ impl WorstRepetition {
     /// Returns the accounts. A comparison has them among its details, and a single point only those after the worst one.
     pub(super) fn entries(&self) -> Vec<Entry> {
         let mut disturbances: Vec<&Disturbance> = self.disturbances.iter().collect();
-        disturbances.shared_sort_by_key(|it| Reverse(it.commands.as_ref().map(|commands| commands.longest_wait_ns)));
+        disturbances.shared_sort_by_key(|it| Reverse(it.commands.as_ref().map(|commands| commands.longest_wait_ns.max(it.downtime_ns))));
         let entry = |(index, disturbance): (usize, &Disturbance)| {
             let role = if index == 0 && self.points == 1 { Role::Main } else { Role::Detail };
             let worst = match (index, self.repetitions * self.points, self.disturbances.len()) {

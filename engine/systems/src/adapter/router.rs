@@ -1,8 +1,7 @@
 //! Pools of connections to all primaries of a sharded cluster, or to the one that Sentinels name. Each request goes to the owner
 //! of its key, and follows `MOVED` and `ASK`.
 //!
-//! A router outlives any node. The requests for one that cannot be reached wait here until it is back or has a successor, so the
-//! others go on.
+//! A router outlives any node. The requests for one that cannot be reached are refused, and the others go on.
 
 use std::io::{self, ErrorKind};
 use std::os::fd::OwnedFd;
@@ -273,9 +272,7 @@ impl Router {
             }
             Err(error) => {
                 self.close(index, &SystemReply::Unknown(error_text(&error)));
-                if self.size.fails_fast {
-                    self.refuse_parked(index, &error_text(&error));
-                }
+                self.refuse_parked(index, &error_text(&error));
             }
             Ok(()) if has_opened => self.dispatch_parked(),
             Ok(()) => {}

@@ -19,6 +19,8 @@ pub const OBSERVED: &str = "observed";
 #[derive(Default)]
 struct Incident {
     during: Range<u64>,
+    /// The end of its last election, loss or error, or of its longest outage. Slow commands would link any two faults on a busy machine.
+    last_sign_ns: u64,
     /// The longest of its outages.
     outage: Option<Outage>,
     /// The first election, as the run learned of it.
@@ -45,7 +47,10 @@ pub(crate) fn of(system: &SystemReport, window: Window, timeline: &mut Timeline)
     let affected = Affected::of(timeline, window.length_ns(), None);
     let mut incidents = signs(system, window, outages, &affected);
     incidents.shared_sort_by_key(|incident| incident.during.start);
-    join(&mut incidents, |earlier, later| later.during.start <= earlier.during.end + LATE_NS);
+    join(&mut incidents, |earlier, later| {
+        let end_ns = if earlier.is_only_slow() && later.is_only_slow() { earlier.during.end } else { earlier.last_sign_ns };
+        later.during.start <= end_ns + LATE_NS
+    });
     let usual_wait_ns = longest_usual_wait_ns(timeline.times.sum(0..usize::MAX).value_at_quantile(0.5));
     let (mut faults, others): (Vec<_>, Vec<_>) = incidents.into_iter().partition(|it| it.is_fault(usual_wait_ns));
     join(&mut faults, Incident::is_continued_by);
@@ -68,9 +73,10 @@ pub(crate) fn of(system: &SystemReport, window: Window, timeline: &mut Timeline)
 /// Returns an incident for each outage, election and lost member, and for all commands that stand out.
 fn signs(system: &SystemReport, window: Window, outages: Vec<Outage>, affected: &Affected<'_>) -> Vec<Incident> {
     let since_start = |at: Nanos| at.saturating_since(window.from);
-    let at = |at_ns: u64| Incident { during: at_ns..at_ns, ..Incident::default() };
+    let at = |at_ns: u64| Incident { during: at_ns..at_ns, last_sign_ns: at_ns, ..Incident::default() };
     let outages = outages.into_iter().map(|outage| Incident {
         during: outage.at_ns..outage.at_ns + outage.length_ns,
+        last_sign_ns: outage.at_ns + outage.length_ns,
         outage: Some(outage),
         ..Incident::default()
     });
@@ -97,6 +103,9 @@ fn join(incidents: &mut Vec<Incident>, are_one: impl Fn(&Incident, &Incident) ->
         let is_joined = are_one(earlier, later);
         if is_joined {
             earlier.during.end = earlier.during.end.max(later.during.end);
+            if later.has_news() || later.has_errors || !later.is_only_slow() && later.downtime_ns() > earlier.downtime_ns() {
+                earlier.last_sign_ns = earlier.last_sign_ns.max(later.last_sign_ns);
+            }
             if later.downtime_ns() > earlier.downtime_ns() {
                 earlier.outage = later.outage.take();
             }
@@ -112,7 +121,9 @@ fn join(incidents: &mut Vec<Incident>, are_one: impl Fn(&Incident, &Incident) ->
 impl Incident {
     /// Returns whether a later incident is a further part of the same failover or restart.
     fn is_continued_by(&self, later: &Self) -> bool {
-        let pause_ns = later.during.start.saturating_sub(self.during.end);
+        let has_sign = |it: &Self| it.has_news() || it.has_errors;
+        let end_ns = if has_sign(later) { self.last_sign_ns } else { self.during.end };
+        let pause_ns = later.during.start.saturating_sub(end_ns);
         let is_deposed = |election: SeenElection, lost| election.deposed.is_none_or(|deposed| deposed == lost);
         match (self.election, later.election) {
             (Some(_), Some(_)) => false,
@@ -139,6 +150,10 @@ impl Incident {
             || self.downtime_ns() > usual_wait_ns.max(MIN_OTHER_OUTAGE_NS)
             || self.longest_wait_ns >= usual_wait_ns.max(MIN_LONG_WAIT_NS)
             || self.longest_wait_ns > 0 && self.during.end - self.during.start >= MIN_SLOW_TIME_NS
+    }
+
+    fn is_only_slow(&self) -> bool {
+        !self.has_news() && !self.has_errors && self.downtime_ns() <= MIN_OTHER_OUTAGE_NS
     }
 
     fn has_news(&self) -> bool {
@@ -285,6 +300,13 @@ mod tests {
     fn a_held_write_belongs_to_its_own_restart_although_it_outlasts_the_next() {
         let found = faults(&cluster(&[(0, 1000), (1, 2500)], &[]), &[(1000, 1060)], &[(1000, 8270), (2500, 2540)]);
         assert_eq!(found, [(60, None, 7270), (MIN_WAIT_NS / MS, None, 40)]);
+    }
+
+    #[test]
+    fn slow_commands_neither_join_two_restarts_nor_move_their_start() {
+        let slow: Vec<_> = (5..100).map(|tenth| (100 * tenth, 100 * tenth + 150)).filter(|it| it.0 % 200 == 0).collect();
+        let found = faults(&cluster(&[(0, 4000), (1, 8000)], &[]), &[(4000, 4200), (8000, 8300)], &slow);
+        assert_eq!(found.iter().map(|&(downtime, ..)| downtime).collect::<Vec<_>>(), [MIN_WAIT_NS / MS, 200, 300]);
     }
 
     #[test]

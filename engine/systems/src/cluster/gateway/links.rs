@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use quorumbench_protocols::{Nanos, NodeId};
 use quorumbench_transports::{ConnectionChange, Transport as _};
+use rustc_hash::FxHashSet;
 
 use super::{ABSENT_KEY, Access, DIAL_PAUSE_NS, Gateway, MemberLink, RequestPurpose, TEND_PAUSE_NS};
 use crate::adapter::SystemReply;
@@ -69,9 +70,11 @@ impl Gateway {
     /// Closes a link. The outcome of its open writes stays unknown.
     pub(super) fn hang_up(&mut self, index: usize, cause: &str) {
         let fresh = MemberLink { member: self.links[index].member, used_at: self.clock.now(), ..MemberLink::default() };
-        for request in std::mem::replace(&mut self.links[index], fresh).open.into_values() {
+        let mut link = std::mem::replace(&mut self.links[index], fresh);
+        let unsent: FxHashSet<u64> = link.connection.iter_mut().flat_map(MemberConnection::withdraw).collect();
+        for (id, request) in link.open {
             self.abandon(index, &request);
-            self.on_lost_request(index, &request, cause);
+            self.on_lost_request(index, &request, if unsent.contains(&id) { "no connection could be opened" } else { cause });
         }
     }
 
