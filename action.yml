@@ -27,12 +27,12 @@ inputs:
 runs:
   using: composite
   steps:
-    # The program is built from the commit that `uses` names, so the key follows its source.
+    # The program is built from the commit that `uses` names, so the key follows all files of that commit.
     - id: source
       shell: bash
       run: |
         cd "$GITHUB_ACTION_PATH"
-        files=$(find Cargo.* bench-configs engine protocols transports -type f -exec sha256sum {} + | sort | sha256sum)
+        files=$(find . \( -name .git -o -name target \) -prune -o -type f -exec sha256sum {} + | sort | sha256sum)
         echo "key=quorumbench-$RUNNER_ARCH-$(getconf GNU_LIBC_VERSION | tr ' ' -)-${files%% *}" >>"$GITHUB_OUTPUT"
     - id: cache
       uses: actions/cache/restore@v5

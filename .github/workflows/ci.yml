@@ -7,7 +7,7 @@ permissions:
   contents: read
 env:
   # The kernels of runners may lack these.
-  QUORUMBENCH_SKIP: cgroup,packets
+  QUORUMBENCH_SKIP: cgroup,packets,user-namespaces
 jobs:
   test:
     runs-on: ubuntu-24.04
@@ -21,6 +21,8 @@ jobs:
       - uses: actions/checkout@v5
       # A fixed version, because each release of Clippy has new lints.
       - run: rustup toolchain install 1.95.0 --profile minimal --component rustfmt,clippy && rustup default 1.95.0
+      # Ubuntu 24.04 denies a user namespace its privileges, unless the program has a profile of AppArmor.
+      - run: sudo sysctl --ignore --write kernel.apparmor_restrict_unprivileged_userns=0
       # Links of packets and the outside witness need root.
       - env:
           PART: ${{ matrix.part }}

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
+use quorumbench_config::fault_kinds::FaultName;
 use quorumbench_config::sorting::SharedSort;
 use quorumbench_config::spec::Placement;
 use quorumbench_config::spec::keys::value::AUTO;
@@ -83,7 +84,9 @@ impl<'a> Subject<'a> {
         let first = self.lines.iter().find(|line| line["timeline"].is_object())?;
         let is_running = !first["system"]["endpoints"][0].is_null();
         let result = PointRecord::deserialize(*first).ok()?;
-        let faults = distinct((0..result.faults.len()).map(|index| fault_text(&result, index)));
+        let is_rolling = |index: usize| result.faults[index].kind == FaultName::RollingRestart.name();
+        let text = |index| if is_rolling(index) { "a rolling restart".into() } else { fault_text(&result, index) };
+        let faults = distinct((0..result.faults.len()).map(text));
         let shared = |axis: &str| self.lines.iter().all(|line| line["axes"][axis] == first["axes"][axis]);
         let has_fault_axes =
             result.axes.keys().any(|axis| (axis.starts_with("fault") || axis == "case") && !shared(axis));

@@ -66,7 +66,7 @@ Examples:
 
 #[derive(Debug, Subcommand)]
 enum Command {
-    Run(RunArgs),
+    Run(Box<RunArgs>),
     List(ListArgs),
     Report(ReportArgs),
     Compare(CompareArgs),
@@ -111,6 +111,9 @@ enum Command {
     /// Starts, signals and watches a member of a system on one of the hosts of a run. The run starts it
     #[command(hide = true)]
     Keeper,
+    /// Runs the clients of a system on one of the hosts of a run. The run starts it
+    #[command(hide = true)]
+    Clients,
     /// Removes the members of a system and their files, if their run is killed. The run starts it
     #[command(hide = true)]
     Sweeper,
@@ -155,6 +158,7 @@ impl Cli {
             Command::Count => return child(cluster::counting::serve()),
             Command::Member { run, command } => return child(foreign::member(run, &command)),
             Command::Keeper => return child(systems::keeper()),
+            Command::Clients => return child(systems::clients()),
             Command::Sweeper => return child(foreign::sweep()),
             Command::Mover => return child(cluster::mover()),
         };

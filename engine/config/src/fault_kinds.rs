@@ -46,6 +46,19 @@ names! {
         Cut = "cut": "the links between `from` and `to` drop all packets",
         Loss = "loss": "the links between `from` and `to` drop the share `loss` of their packets",
         Load = "load": "clients send `factor` times as many commands, at once or after a `ramp`",
+        Stop = "stop": "it is asked to stop, and is killed after `grace`; with `for` it restarts that long after its \
+                        exit, otherwise never",
+        RollingRestart = "rolling-restart": "each replica in turn is stopped and restarted, once the one before has \
+                                             caught up",
+    }
+}
+
+names! {
+    /// Order of a rolling restart. The replicas that do not lead follow their ids.
+    #[derive(Serialize, Deserialize)]
+    RestartOrder {
+        LeaderLast = "leader-last": "the leader restarts after all others",
+        LeaderFirst = "leader-first": "the leader restarts first, so its successor must restart too",
     }
 }
 
@@ -116,6 +129,17 @@ pub enum FaultKind {
         /// Time in which the new rate is reached.
         ramp: Duration,
     },
+    /// The replica stops as its operator would stop it, and is killed if it has not exited after `grace`.
+    Stop { grace: Duration },
+    /// One step of a rolling restart: the next replica is stopped, and restarted.
+    RollingRestart {
+        grace: Duration,
+        order: RestartOrder,
+        /// The time from the recovery of the last step until this one.
+        wait: Duration,
+        /// True if the replica returns to the build that it had before the upgrade.
+        is_rollback: bool,
+    },
 }
 
 /// A share or a factor, in billionths, so that faults can be compared exactly.
@@ -173,6 +197,15 @@ impl Fault {
         self.kind == FaultKind::Restart || self.kind.info().keeps_down && self.lasts.is_some()
     }
 
+    /// Returns whether the fault separates clients from replicas.
+    pub fn cuts_off_clients(&self) -> bool {
+        let has_clients = |end| matches!(end, Target::Several(Nodes::All | Nodes::Clients | Nodes::Region(_)));
+        match self.kind {
+            FaultKind::Cut { to, .. } => has_clients(self.target) || has_clients(to),
+            kind => kind.info().is_partition(),
+        }
+    }
+
     /// Creates a fault of the leader that is never undone.
     pub const fn new(at: Duration, kind: FaultKind) -> Self {
         Self { at, kind, target: Target::Leader, lasts: None, lasts_until_served: false }
@@ -196,6 +229,15 @@ impl FaultKind {
         self.name().info()
     }
 
+    /// Returns the time that the target has to exit; `None` unless it is stopped gracefully.
+    pub const fn grace(self) -> Option<Duration> {
+        if let Self::Stop { grace } | Self::RollingRestart { grace, .. } = self { Some(grace) } else { None }
+    }
+
+    pub const fn is_rolling(self) -> bool {
+        matches!(self, Self::RollingRestart { .. })
+    }
+
     /// The name in a config.
     pub const fn name(self) -> FaultName {
         match self {
@@ -215,6 +257,8 @@ impl FaultKind {
             Self::Cut { .. } => FaultName::Cut,
             Self::Loss { .. } => FaultName::Loss,
             Self::Load { .. } => FaultName::Load,
+            Self::Stop { .. } => FaultName::Stop,
+            Self::RollingRestart { .. } => FaultName::RollingRestart,
         }
     }
 }
@@ -224,7 +268,7 @@ impl FaultName {
     #[rustfmt::skip]
     pub fn info(self) -> FaultInfo {
         use FaultEffect::{Crash, Cut, Isolation, Load, Loss, Membership, Pause, Slowdown, Split, Transfer};
-        use FaultKey::{Ends, Extra, Factor, Joint, Ramp, Replicas, Share};
+        use FaultKey::{Ends, Extra, Factor, Grace, Joint, Ramp, Replicas, Share, Steps};
         use FaultText::{Fixed, OfPart, Verb};
         use OnSystems::{ByPackets, Directly};
         let change = |kind| fault(Membership, Fixed("a membership change began"), kind).takes(&[Replicas, Joint]);
@@ -254,6 +298,11 @@ impl FaultName {
                 .needs(&[Share]).takes(&[Ends]).on_systems(ByPackets),
             Self::Load => fault(Load, Fixed("the load changed"), |set| FaultKind::Load { factor: Ratio::new(set.factor), ramp: set.ramp })
                 .needs(&[Factor]).takes(&[Ramp]).on_systems(Directly),
+            Self::Stop => fault(Crash, Verb("was stopped"), |set| FaultKind::Stop { grace: set.grace })
+                .takes(&[Grace]).keeps_down().on_systems(Directly),
+            Self::RollingRestart => fault(Crash, Verb("was restarted"),
+                    |set| FaultKind::RollingRestart { grace: set.grace, order: set.order, wait: set.wait, is_rollback: false })
+                .takes(&[Grace, Steps]).keeps_down().on_systems(Directly),
         }
     }
 }
@@ -313,6 +362,9 @@ pub enum FaultKey {
     Ends,
     Replicas,
     Joint,
+    Grace,
+    /// `order`, `between` and `rollback`.
+    Steps,
 }
 
 /// The values of those keys, with defaults for the ones that a config leaves out.
@@ -325,6 +377,9 @@ pub struct FaultValues {
     pub(crate) one_way: bool,
     pub(crate) replicas: Option<u32>,
     pub(crate) joint: bool,
+    pub(crate) grace: Duration,
+    pub(crate) order: RestartOrder,
+    pub(crate) wait: Duration,
 }
 
 /// The means by which a fault reaches the members of a system, such as etcd.
@@ -332,7 +387,7 @@ pub struct FaultValues {
 pub(crate) enum OnSystems {
     /// By a signal, a request, or a filter on its system calls.
     Directly,
-    /// Only if the run forwards the members' packets.
+    /// Only if the run forwards the members' packets. On hosts, a firewall can drop them.
     ByPackets,
     Unsupported,
 }
@@ -385,9 +440,15 @@ impl FaultInfo {
         self.required_keys.contains(&key) || self.optional_keys.contains(&key)
     }
 
-    /// Returns whether the fault hits replicas or a client, and not links or the load.
+    /// Returns whether the fault hits some replicas or a client, and not links, the load, or each replica in turn.
     pub fn takes_target(self) -> bool {
         !matches!(self.effect, FaultEffect::Cut | FaultEffect::Loss | FaultEffect::Load)
+            && !self.has_key(FaultKey::Steps)
+    }
+
+    /// Returns whether the fault drops all packets of some links.
+    pub fn is_partition(self) -> bool {
+        self.cuts_links() || self.effect == FaultEffect::Isolation
     }
 
     /// Returns whether the target must be a voter.

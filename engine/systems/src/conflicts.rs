@@ -11,14 +11,15 @@ use quorumbench_config::spec::{
 use quorumbench_config::text::thousands;
 use quorumbench_protocols::SettingError;
 
-use super::cluster::{check_plaintext, check_slow_disk};
+use super::cluster::{check_members, check_plaintext};
 use super::etcd;
 use crate::adapter::SystemSettings;
 use crate::adapter::address::WrittenEndpoint;
-use crate::adapter::keys::PLAINTEXT_PASSWORD;
+use crate::adapter::keys::{PLAINTEXT_PASSWORD, UPGRADE_TO};
 use crate::adapter::secret::user;
 use crate::adapter::tls::{has_tls, tls_of};
 use crate::info::SystemInfo;
+use crate::upgrade::Build;
 
 pub(crate) fn conflict(point: &Point) -> Option<Conflict> {
     if point.lasts_until_stopped() && !point.is_attached() {
@@ -50,6 +51,9 @@ pub(crate) fn conflict(point: &Point) -> Option<Conflict> {
 pub(crate) fn preflight(point: &Point) -> Result<(), String> {
     match SystemInfo::of(point.cluster.protocol) {
         None => Ok(()),
+        Some(_) if point.system_text(UPGRADE_TO).is_some() && !point.has_rolling_restart() => {
+            Err("--to needs the fault rolling-restart, which the config `system-upgrade` has".into())
+        }
         Some(info) if point.is_attached() => {
             tls_of(point)?;
             match info.description.filter(|description| description.has_own_wire()) {
@@ -58,9 +62,12 @@ pub(crate) fn preflight(point: &Point) -> Result<(), String> {
             }
             check_plaintext(point)
         }
-        // Each host seeks the program itself.
-        Some(_) if point.cluster.placement == Placement::Hosts => Ok(()),
-        Some(info) => info.adapter.program(&SystemSettings::of(point)).and_then(|_| check_slow_disk(point)),
+        Some(_) => {
+            let builds = [Some(Build::of(point)), Build::upgraded(point)?];
+            // Each host seeks the program itself.
+            let mut here = builds.iter().flatten().filter(|_| point.cluster.placement != Placement::Hosts);
+            here.try_for_each(|build| check_members(build, point.has_slow_disk()).map(drop))
+        }
     }
 }
 
@@ -166,7 +173,7 @@ fn of_members(point: &Point, info: SystemInfo) -> Result<(), SettingError> {
 fn of_endpoints(point: &Point, info: SystemInfo) -> Result<(), SettingError> {
     let has = |name| point.system_text(name).is_some();
     let refuse = |name, reason: &str| Err(SettingError::new(name, reason));
-    if let Some(name) = ["program", "args"].into_iter().find(|&name| has(name)) {
+    if let Some(name) = ["program", "args", UPGRADE_TO].into_iter().find(|&name| has(name)) {
         return refuse(name, "with `endpoints`, for which no member is started; leave it out");
     }
     let mut seen = Vec::new();

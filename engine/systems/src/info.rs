@@ -86,7 +86,6 @@ impl SystemInfo {
             is_guest: true,
             differences: Some("a whole service, with its own wire protocol, log and database"),
             ports: 3,
-            has_clients_here: true,
             reports_log: false,
             reports_traffic: false,
             uses_transports: false,

@@ -7,7 +7,8 @@
 //! | `adapter/` | the contract that a system implements ([`System`], [`SystemSession`]), and the connections to its members: single ones, pools, and routers over the shards of a cluster |
 //! | `etcd/`, `zookeeper/` | the built-in adapters |
 //! | `described/` | a system that a TOML file describes: that file's parser (`parse.rs`), its commands (`commands.rs`, `programs.rs`), its rules for a running cluster (`running.rs`), the wire protocols (`lines.rs`, `http/`, `database/`), and its own `warnings.rs` |
-//! | `cluster/` | starts the members (`members.rs`, `formation.rs`) or finds them (`attach.rs`, `removal.rs`), runs their trial (`trial.rs`), warms them up (`warm_up.rs`), injects faults (`faults.rs`), and carries the clients' commands to them (`gateway.rs`) |
+//! | `cluster/` | starts the members (`members.rs`, `formation.rs`) or finds them (`attach.rs`, `removal.rs`), runs their trial (`trial.rs`), warms them up (`warm_up.rs`), injects faults (`faults.rs`, `rolling.rs`), and carries the commands of clients on this machine (`clients.rs`) or on hosts (`hosted_clients.rs`, `client_host.rs`) to them (`gateway.rs`) |
+//! | `upgrade.rs` | the build with which a rolling restart brings members back |
 //! | the other files | the rules, results and check that all systems share |
 //!
 //! `SystemInfo` (`info.rs`) has an adapter's limits. The crate `config` reads a system's keys and faults from its `SystemFacts`. The harness
@@ -27,6 +28,7 @@ pub mod fuzzing;
 pub(crate) mod info;
 mod notes;
 mod results;
+pub mod upgrade;
 mod warnings;
 mod watches;
 mod zookeeper;
@@ -38,7 +40,7 @@ pub use adapter::{
 pub use cluster::logs::{keep_all_logs, keep_logs_in};
 pub use cluster::removal::{WrittenKeys, remove_keys};
 pub use cluster::trial::{run_trial, start_time};
-pub use cluster::{SharedClusters, keeper, try_hosts};
+pub use cluster::{SharedClusters, clients, keeper, try_hosts};
 pub use described::commands::commands as described_commands;
 pub use described::{check_needs, overrides as described_overrides};
 pub use info::SystemInfo;

@@ -23,6 +23,7 @@ use super::drill::{self, ElectionLine, LostWrite, MemberLine};
 use super::evidence;
 use super::warnings::events_missing;
 use super::watches::{self, WatchFindings};
+use crate::adapter::keys::UPGRADE_TO;
 use crate::described::database::Database;
 use crate::described::description::Description;
 use crate::described::placeholders::setting_text;
@@ -260,7 +261,11 @@ fn failover_settings(point: &Point) -> Vec<String> {
     let of_wire = description.and_then(Description::database).map_or(&[][..], Database::write_concern);
     let pool = point.pool_key().filter(|_| point.connects_for_each_command()).map(|key| key.name);
     let names = of_members.filter(|name| !of_wire.contains(name)).chain(of_wire.iter().copied()).chain(pool);
-    timers.chain(names.filter_map(|name| Some(format!("{name}={}", setting_text(&point.settings, name)?)))).collect()
+    let settings = names.filter_map(|name| Some(format!("{name}={}", setting_text(&point.settings, name)?)));
+    timers
+        .chain(settings)
+        .chain(point.system_text(UPGRADE_TO).map(|changes| format!("upgraded to {changes}")))
+        .collect()
 }
 
 fn watch_line(point: &Point, report: &SystemReport) -> (WatchLine, Option<WitnessViolation>) {

@@ -21,7 +21,7 @@ fn a_failover_affects_the_commands_that_are_due_in_it_and_the_phases_have_all_co
     assert_eq!(line["effects"][0]["disturbance"]["errors"].as_array().map(Vec::len), Some(0));
     for place in ["/response_ns/count", "/operations/each/read/response_ns/count"] {
         let phases = ["before", "during", "after"].map(|phase| number(line, &format!("/phases/{phase}{place}")));
-        assert_eq!(phases.iter().sum::<f64>(), number(line, place));
+        assert_near(line, place, phases.iter().sum(), 0.0);
     }
     let [before, during, after] =
         ["before", "during", "after"].map(|phase| number(line, &format!("/phases/{phase}/response_ns/max")));

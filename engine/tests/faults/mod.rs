@@ -6,4 +6,5 @@ mod network_partitions;
 mod outages;
 mod real_time;
 mod recovery;
+mod rolling_restarts;
 mod virtual_time;

@@ -66,10 +66,10 @@ fn is_warned(point: &Json, code: &str) -> bool {
 }
 
 #[test]
-fn a_dry_run_places_members_on_hosts_and_their_clients_here() {
+fn a_dry_run_places_the_clients_of_members_on_a_host_that_is_left() {
     let dry_run = |hosts, set| Desk::new(CONFIG).run(&["run", "x.toml", "--dry-run", "--hosts", hosts, "--set", set]);
-    let said = dry_run("a,b,c,d", "protocol=raft,etcd");
-    for clients in ["d", "this machine"] {
+    for (hosts, clients) in [("a,b,c,d", "d"), ("a,b,c", "this machine")] {
+        let said = dry_run(hosts, "protocol=etcd");
         assert!(said.out.contains(&format!("replicas on a, b, c; clients on {clients}\n")), "{said:?}");
     }
     let said = dry_run("a,b,c,d", "replicas=5");

@@ -28,6 +28,7 @@ mod mock_cluster;
 mod mock_store;
 mod running;
 mod text;
+mod upgrades;
 
 const CONFIG: &str = "name = 'x'
 load = { rate = 200, reads = 0.5, keys = 'uniform:5', in_flight_limit = 8 }

@@ -35,6 +35,8 @@ const BROKEN: &[Row] = &[
     Row { switches: "steady.misses", usual: ("http", 3), test: |store| drop(store.fails_gate("wrong_reads", &READS)) },
     Row { switches: "steady.errors", usual: ("lines", 3), test: errors_are_counted_and_quoted },
     Row { switches: "steady.mute", usual: ("http", 3), test: lost_writes_are_errors_and_no_outage },
+    Row { switches: "steady.new-format", usual: ("http", 3), test: the_upgrade_stops_at_the_first_member },
+    Row { switches: "steady.drops-old-entries", usual: ("lines", 3), test: the_upgrade_loses_writes },
 ];
 
 /// Correct stores with unusual behaviour.
@@ -130,6 +132,17 @@ fn lost_writes_are_errors_and_no_outage(store: &Store) {
     assert!(line["other_outage"]["lasted"] != true && !codes(&line).contains(&"overloaded"), "{line}");
 }
 
+fn the_upgrade_stops_at_the_first_member(store: &Store) {
+    let (said, line) = store.upgrade();
+    assert!(said.code == Some(1) && said.err.contains("cannot read the log of version 1"), "{said:?}");
+    assert!(codes(&line).contains(&"partial") && line["faults"][1]["at_ns"].is_null(), "{line}");
+}
+
+fn the_upgrade_loses_writes(store: &Store) {
+    let (said, line) = store.upgrade();
+    assert!(said.code == Some(5) && number(&line, "/system/check/lost_writes") > 0.0, "{said:?}");
+}
+
 fn syncs_that_the_run_cannot_see_are_not_tested(store: &Store) {
     let line = store.passes(&GATE);
     assert!(line["described"]["untested_sync"].as_str().is_some_and(|why| why.contains("O_DSYNC")), "{line}");
@@ -200,6 +213,13 @@ impl Store {
         let replicas = format!("replicas={}", self.members);
         let set = [&[&replicas, "repetitions=1"], set].concat();
         self.desk.run(&[&["run", "--system", "new.toml", "--quiet"], arguments, &set_arguments(&set)].concat())
+    }
+
+    /// Upgrades the honest store to this one.
+    fn upgrade(&self) -> (Said, Json) {
+        let replicas = format!("replicas={}", self.members);
+        let run = ["run", "system-upgrade", "--system", "base.toml", "--to", "new.toml", "--quiet", "--set", &replicas];
+        (self.desk.run(&run), whole(&self.desk.stored("points.jsonl")))
     }
 
     /// Checks that the gate fails and names a warning. Returns its output, and the result of the new build.

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use quorumbench_config::sorting::SharedSort;
 use quorumbench_config::text::{share_text, thousands, time_text};
-use quorumbench_harness::cluster::OBSERVED;
+use quorumbench_harness::cluster::{OBSERVED, StopOutcome};
 use quorumbench_harness::diagnosis::doubts::fault_text;
 use quorumbench_harness::results::{PointRecord, WORLD};
 use quorumbench_node::measure::{self, ErrorCount};
@@ -51,7 +51,9 @@ impl WorstRepetition {
     pub(super) fn of(group: &Group) -> Option<Self> {
         let longest_wait_ns = |result: &PointRecord| {
             let injected = result.effects.iter().zip(&result.faults).filter(|(_, fault)| fault.kind != OBSERVED);
-            injected.filter_map(|(effect, fault)| fault.gap_ns.max(Some(effect.disturbance.as_ref()?.longest_wait_ns))).max()
+            injected
+                .filter_map(|(effect, fault)| fault.gap_ns.max(Some(effect.disturbance.as_ref()?.longest_wait_ns)))
+                .max()
         };
         let all =
             group.points.iter().flat_map(|point| point.lines.iter().zip(&point.results).map(move |it| (point, it)));
@@ -65,7 +67,9 @@ impl WorstRepetition {
     /// Returns the accounts. A comparison has them among its details, and a single point only those after the worst one.
     pub(super) fn entries(&self) -> Vec<Entry> {
         let mut disturbances: Vec<&Disturbance> = self.disturbances.iter().collect();
-        disturbances.shared_sort_by_key(|it| Reverse(it.commands.as_ref().map(|commands| commands.longest_wait_ns.max(it.downtime_ns))));
+        disturbances.shared_sort_by_key(|it| {
+            Reverse(it.commands.as_ref().map(|commands| commands.longest_wait_ns.max(it.downtime_ns)))
+        });
         let entry = |(index, disturbance): (usize, &Disturbance)| {
             let role = if index == 0 && self.points == 1 { Role::Main } else { Role::Detail };
             let worst = match (index, self.repetitions * self.points, self.disturbances.len()) {
@@ -165,6 +169,9 @@ pub(super) fn disturbances(line: &Json, result: &PointRecord, at: &Place) -> Vec
     let of_fault = |index: usize| {
         let (fault, effect) = (&result.faults[index], result.effects.get(index)?);
         let outage = effect.outage.as_ref().or(effect.cut_off.as_ref());
+        let killed = fault.stop.filter(|stop| stop.outcome == Some(StopOutcome::Killed));
+        let killed = killed
+            .map(|stop| format!(", and was killed after the grace period of {}", time_text(stop.grace_ns as f64)));
         Some(Disturbance {
             downtime_ns: fault.gap_ns.max(outage.map(|outage| outage.length_ns)).unwrap_or(0),
             is_outage: outage.is_some(),
@@ -172,7 +179,7 @@ pub(super) fn disturbances(line: &Json, result: &PointRecord, at: &Place) -> Vec
             has_lasted: outage.is_some_and(|outage| outage.lasted) || effect.ended_by_restart,
             commands: effect.disturbance.clone(),
             lost_writes: fault.lost,
-            ..beginning(fault.at_ns?, fault_text(result, index))
+            ..beginning(fault.at_ns?, fault_text(result, index) + &killed.unwrap_or_default())
         })
     };
     let mut all: Vec<Disturbance> = (0..result.faults.len()).filter_map(of_fault).collect();

@@ -10,6 +10,7 @@ use serde_json::{Value as Json, json};
 use super::caveats::{Basis, Inequality};
 use super::disturbances::WorstRepetition;
 use super::drill::Drill;
+use super::steps::RollingRestart;
 use crate::evidence::{Difference, Evidence};
 use crate::limits::Cause;
 use crate::lists::{distinct, grouped};
@@ -42,6 +43,8 @@ pub struct Findings {
     /// Set if an injected fault has affected any command.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) worst_repetition: Option<WorstRepetition>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) rolling_restart: Option<RollingRestart>,
     /// Set for a drill of a running cluster.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) drill: Option<Drill>,

@@ -38,6 +38,7 @@ mod ranking;
 mod remarks;
 mod sacrifices;
 mod slo;
+mod steps;
 mod values;
 mod verdict;
 mod wording;
@@ -50,6 +51,7 @@ pub(super) use curves::Curves;
 use disturbances::WorstRepetition;
 use drill::Drill;
 use findings::{Best, Findings, MetricName, ObstacleKind};
+use steps::RollingRestart;
 pub use wording::capitalized;
 pub(super) use wording::spread;
 
@@ -126,6 +128,7 @@ impl Answer {
             problems: with_curves().flat_map(|(group, curves)| problems::of(group, &curves.all, limits)).collect(),
             tested: subjects::tested(run),
             worst_repetition: groups.first().and_then(WorstRepetition::of),
+            rolling_restart: groups.first().and_then(RollingRestart::of),
             drill: groups.first().and_then(|group| Drill::of(run, group)),
             faults_were_harmless: groups.iter().any(problems::has_harmless_faults),
             faults_kept_p99: groups.iter().any(|it| problems::has_harmless_faults(it) && problems::keeps_p99(it)),

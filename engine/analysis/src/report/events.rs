@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use quorumbench_config::fault_kinds::{FaultEffect, FaultName};
 use quorumbench_config::sorting::SharedSort;
 use quorumbench_config::text::{short_time_text, thousands};
-use quorumbench_harness::cluster::OBSERVED;
+use quorumbench_harness::cluster::{OBSERVED, StopOutcome};
 use quorumbench_harness::results::{EventLine, FaultLine, PointRecord};
 
 use super::document::Mark;
@@ -60,8 +60,16 @@ fn verb(event: &EventLine, faults: &[FaultLine]) -> String {
     match event.kind.as_str() {
         "leader" => "leads".into(),
         "killed" if cause_of_death(event, faults) == Some(FaultName::PowerOff.name()) => "powered off".into(),
+        "killed" if has_exited(event, faults) => "exited".into(),
         kind => kind.replace('-', " "),
     }
+}
+
+/// Returns whether a replica has ended by itself, after a graceful stop.
+fn has_exited(event: &EventLine, faults: &[FaultLine]) -> bool {
+    let earlier = faults.iter().filter(|fault| fault.target == Some(event.node) && fault.at_ns <= Some(event.at_ns));
+    let stop = earlier.max_by_key(|fault| fault.at_ns).and_then(|fault| fault.stop);
+    stop.is_some_and(|stop| stop.outcome != Some(StopOutcome::Killed))
 }
 
 /// Returns the kind of the fault that ended a replica, since all such faults store the same event.

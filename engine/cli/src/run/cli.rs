@@ -40,6 +40,7 @@ use super::plan::{details, summary};
 use super::shared_load;
 use super::sweep::{LOGS, Sweep, with_logs};
 use super::systems::SystemArgs;
+use super::upgrade::UpgradeArgs;
 use super::{Experiment, Finished, StoppedRun, check, notes, rates};
 use crate::progress::metrics::{self, Metrics};
 use crate::progress::{self, Progress};
@@ -73,6 +74,8 @@ pub(crate) struct RunArgs {
     points: Vec<usize>,
     #[command(flatten)]
     systems: SystemArgs,
+    #[command(flatten)]
+    upgrade: UpgradeArgs,
     #[command(flatten)]
     hosts: HostsArgs,
     /// Says what would be run, for how long and where, and runs nothing
@@ -141,30 +144,7 @@ pub(crate) struct RunArgs {
     tui: bool,
 }
 
-const RUN_EXAMPLES: &str = "\
-Examples:
-  quorumbench run
-  quorumbench run my-experiment.toml
-  quorumbench run curves --slo 'p99<5ms'
-  quorumbench run wan-five-regions --set rate=auto
-  quorumbench run peak --set protocol=raft --set transport=mem
-  quorumbench run peak --set precision=2% --set budget=5m
-  quorumbench run quickstart --set 'rate=[10_000,50_000]' --set duration=10s
-  quorumbench run my-experiment.toml --dry-run
-  quorumbench run smoke --json > smoke.json
-  quorumbench run smoke --check --set machine=kv
-  quorumbench run failover --slo 'downtime<2s,errors<=0'
-  quorumbench run peak --metrics 19100
-  quorumbench run peak --interleave ./quorumbench-of-main --set repetitions=8
-  quorumbench run peak --interleave ./quorumbench-of-main --metric instructions
-  quorumbench run --resume results/20261120T101500Z-peak
-  quorumbench run peak --hosts n1,n2,n3,n4
-  quorumbench run system-failover --system kv.toml
-  quorumbench run system-drill --system kv.toml --set kv.endpoints=n1:7000
-  quorumbench run --system kv.toml --base-system ../base/kv.toml
-
-Ctrl-C stops a run and keeps what was finished. A point that cannot be measured is named at the end, with exit code 1; the
-others are measured. --resume goes on in either case, and after a crash or a reboot.";
+const RUN_EXAMPLES: &str = include_str!("examples.txt").trim_ascii_end();
 
 /// Config that runs if none is named.
 const DEFAULT_CONFIG: &str = "curves";
@@ -178,6 +158,7 @@ const THIS_PROGRAM: &str = "/proc/self/exe";
 impl RunArgs {
     pub(crate) fn execute(mut self) -> Result<u8, CommandError> {
         self.systems.register()?;
+        self.upgrade.register()?;
         if self.configs.is_empty() && self.resume.is_none() {
             self.configs.push(self.default_config().into());
         }
@@ -330,7 +311,11 @@ impl RunArgs {
         if self.compares_only_counts() {
             overrides.insert(0, "run.repetitions=1".into());
         }
-        let spec = bundled::load(config, &overrides)?;
+        let mut spec = bundled::load(config, &overrides)?;
+        if let Some(changes) = self.upgrade.override_of(&spec)? {
+            overrides.push(changes);
+            spec = bundled::load(config, &overrides)?;
+        }
         let slo = Limits::of_config(&spec)?;
         let mut named = self.compared.iter().copied().chain(slo.iter().flat_map(Limits::metrics));
         if spec.has(Needs::Counting) || !named.any(Metric::is_counted) {

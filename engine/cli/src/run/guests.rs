@@ -1,7 +1,8 @@
 //! The description of protocols from elsewhere in a manifest.
 
 use quorumbench_config::spec::{DescriptionFile, Point, ProtocolName};
-use quorumbench_config::text::program;
+use quorumbench_config::text::{program, shell_word};
+use quorumbench_systems::upgrade;
 use serde::Deserialize;
 use serde_json::{Value as Json, json};
 
@@ -30,6 +31,15 @@ pub(super) fn foreign(manifest: &Json) -> Option<String> {
         protocols.filter_map(|(name, about)| Some((name, DescriptionFile::deserialize(&about["description"]).ok()?)));
     if let Some(why) = described.find_map(|(name, copy)| mismatch(name, &copy)) {
         return Some(why);
+    }
+    let mut protocols = manifest["protocols"].as_object().into_iter().flatten();
+    if let Some(copy) = protocols.find_map(|(_, about)| DescriptionFile::deserialize(&about["upgrade"]).ok())
+        && upgrade::loaded().is_none_or(|file| stored(file).text != copy.text)
+    {
+        return Some(format!(
+            "it upgrades to another description; add --to {}, as it was",
+            shell_word(&copy.path.display().to_string())
+        ));
     }
     let (name, version) = versions(manifest).find(|(name, _)| ProtocolName::named(name).is_none())?;
     Some(format!("its protocol {name} is part of {version}; resume it with that program"))
@@ -60,6 +70,7 @@ fn described_guest(protocol: ProtocolName) -> Json {
     });
     if let Some(file) = protocol.description_file() {
         about["description"] = json!(stored(file));
+        upgrade::loaded().into_iter().for_each(|file| about["upgrade"] = json!(stored(file)));
     }
     about
 }

@@ -37,6 +37,7 @@ mod settling;
 mod shared_load;
 mod sweep;
 pub(crate) mod systems;
+mod upgrade;
 
 pub use commands::is_virtual;
 pub use notes::notes;

@@ -65,7 +65,7 @@ pub(super) fn settle<T: Outcome>(
 ) -> Result<Settled<T>, RunError> {
     let point = &mut instrument.point;
     if point.is_auto(&DURATION) {
-        point.max_overtime = goal.max_overtime;
+        point.max_overtime = goal.overtime_of(point);
     }
     let is_closed = !point.load.arrival.is_open();
     let needs_probes = point.is_virtual() && is_closed && (point.is_auto(&OUTSTANDING) || time::may_shorten(point));

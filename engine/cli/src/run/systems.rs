@@ -79,11 +79,13 @@ impl SystemArgs {
     pub(crate) fn and(&self, config: &Path, mut overrides: Vec<String>) -> Vec<String> {
         let names: Vec<&str> = self.files.iter().map(|(name, _)| name.as_str()).collect();
         if let Some(bundled) = bundled::substitute(config) {
-            let key_of = |set: &str| set.split('=').next().and_then(|key| key.trim().rsplit('.').next()).map(str::to_owned);
+            let key_of =
+                |set: &str| set.split('=').next().and_then(|key| key.trim().rsplit('.').next()).map(str::to_owned);
             let given: Vec<_> = overrides.iter().map(|set| key_of(set)).collect();
             for (name, file) in self.files.iter().rev() {
                 let own = systems::described_overrides(name, bundled.name());
-                let kept: Vec<&str> = own.iter().map(String::as_str).filter(|set| !given.contains(&key_of(set))).collect();
+                let kept: Vec<&str> =
+                    own.iter().map(String::as_str).filter(|set| !given.contains(&key_of(set))).collect();
                 if !kept.is_empty() && self.told.lock().expect("no panic").insert((name.clone(), bundled.name())) {
                     note(&format!("note: `overrides` in {} adds --set {}", file.path.display(), kept.join(" --set ")));
                 }

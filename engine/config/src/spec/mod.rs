@@ -76,7 +76,7 @@ pub use derived::window::PARTIAL_BATCHES;
 pub use faults::fault_values;
 pub use faults::fewest_voters;
 pub use keys::key::{Key, MAX_ROUNDS, MIN_ROUNDS, Subject};
-pub use keys::own_keys::kind_of;
+pub use keys::own_keys::{kind_of, parse_setting};
 use keys::point_keys;
 pub use keys::schema::config_schema;
 pub use keys::value::{Kind, Value};

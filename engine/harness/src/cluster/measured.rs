@@ -111,7 +111,7 @@ pub struct Measured {
     pub(crate) peer_traffic: PeerTraffic,
     /// `None` unless the point's protocol is a system.
     pub system: Option<SystemReport>,
-    /// The error for which these results are only partial. Only a point that observes faults has one: it cannot be repeated.
+    /// The error for which these results are only partial. Only a drill, which cannot be repeated, or a rolling restart has one.
     pub failure: Option<DriveError>,
 }
 
@@ -150,8 +150,13 @@ impl Measured {
         control: &Control,
         layout: Option<CpuLayout>,
     ) -> Result<Self, DriveError> {
+        let [finished, steps] = plan.rolling_steps();
         let failure = match report.failure.take() {
-            Some(error) if !point.observes_faults() => return Err(error),
+            Some(error) if !point.observes_faults() && steps == 0 => return Err(error),
+            None if finished < steps => Some(DriveError::at("the rolling restart")(std::io::Error::other(format!(
+                "only {finished} of its {steps} steps had finished when the window closed; leave out `run.duration`, or lower the \
+                 load so that replicas can catch up"
+            )))),
             None if is_cut_short && !point.lasts_until_stopped() => Some(DriveError::Interrupted),
             failure => failure,
         };
@@ -160,7 +165,7 @@ impl Measured {
         measured.failure = failure;
         measured.layout = layout;
         if !point.is_virtual() {
-            measured.add_machine(point, &machine, report.elsewhere_cpu_ns, window_closed);
+            measured.add_machine(&machine, report.elsewhere_cpu_ns, window_closed);
         }
         Ok(measured)
     }
@@ -246,9 +251,9 @@ impl Measured {
     }
 
     /// Replaces the figures of virtual time by those that were measured on real machines.
-    fn add_machine(&mut self, point: &Point, machine: &MachineUse, elsewhere_cpu_ns: u64, window_closed: SystemTime) {
+    fn add_machine(&mut self, machine: &MachineUse, elsewhere_cpu_ns: u64, window_closed: SystemTime) {
         // This process may run on none of the hosts.
-        let has_no_node = self.hosts.is_some() && !point.cluster.protocol.info().has_clients_here;
+        let has_no_node = self.hosts.as_ref().is_some_and(|hosts| !hosts.has_clients_here);
         self.process_cpu_ns = if has_no_node { 0 } else { machine.process_cpu_ns } + elsewhere_cpu_ns;
         self.window_closed = window_closed;
         if let Some(hosts) = &self.hosts {

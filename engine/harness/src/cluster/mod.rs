@@ -47,7 +47,7 @@ pub use faults::OBSERVED;
 pub(crate) use faults::downtime::LongestWait;
 use faults::running::Cluster;
 pub use faults::running::SystemRunner;
-pub use faults::{FaultReport, Side, SplitReport};
+pub use faults::{FaultReport, Side, SplitReport, StopOutcome, StopReport};
 pub use measured::Measured;
 pub use nodes::build::Builder;
 pub use nodes::footprint::Footprint;
@@ -97,7 +97,7 @@ pub struct Extras {
 /// on the calling thread.
 ///
 /// # Errors
-/// [`DriveError`]; no thread, no process and no socket is left behind. A point that observes faults cannot be repeated, so it
+/// [`DriveError`]; no thread, no process and no socket is left behind. A point that observes faults, or has a rolling restart,
 /// keeps its results, and has the error in [`Measured::failure`].
 pub fn measure(
     point: &Point,

@@ -212,6 +212,7 @@ fn fault_line(point: &Point, fault: &FaultReport, effect: &Effect) -> FaultLine 
         joint: matches!(fault.kind, FaultKind::Reconfigure { joint: true, .. }),
         voters: fault.voters,
         split: fault.split,
+        stop: fault.stop,
     }
 }
 

@@ -90,6 +90,7 @@ fn span(fault: &FaultLine, effect: &Effect, window_ns: u64) -> Option<Range<u64>
     let at_ns = Some(fault.at_ns?.max(0).cast_unsigned()).filter(|&at_ns| at_ns < window_ns)?;
     let outages = effect.outage.iter().chain(&effect.cut_off).map(|outage| outage.at_ns + outage.length_ns);
     let ends = outages.chain(effect.disturbance.iter().map(|it| it.until_ns));
+    let ends = ends.chain(fault.stop.and_then(|stop| stop.back_after_ns).map(|ns| at_ns + ns));
     Some(at_ns..ends.chain(fault.until_ns.map(|ns| ns.max(0).cast_unsigned())).fold(at_ns, u64::max))
 }
 

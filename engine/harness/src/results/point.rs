@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value as Json};
 
 use super::{Percentiles, percentiles};
-use crate::cluster::{LinkCounts, LinkLine, SplitReport, VotersUp};
+use crate::cluster::{LinkCounts, LinkLine, SplitReport, StopReport, VotersUp};
 
 /// The cost of polling before a sleep, in the window, by nodes that wait by `block`. Times are estimates.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -203,7 +203,7 @@ impl Leaders {
 pub struct EventLine {
     /// Nanoseconds from the start of the window; negative before it.
     pub at_ns: i64,
-    /// `leader` (of several consensus groups, the first), `killed`, `restarted`, `transfer`, `paused`, `resumed`,
+    /// `leader` (of several consensus groups, the first), `stopping`, `killed`, `restarted`, `transfer`, `paused`, `resumed`,
     /// `isolated`, `healed`, `slowed`, `recovered`, `caught-up`, `split`, `joined`, `reconfiguring`, `reconfigured`.
     pub kind: String,
     /// The replica's id.
@@ -266,6 +266,9 @@ pub struct FaultLine {
     /// The results of each side of a split.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub split: Option<SplitReport>,
+    /// The course of a graceful stop, or of a step of a rolling restart.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub stop: Option<StopReport>,
 }
 
 impl FaultLine {

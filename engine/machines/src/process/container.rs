@@ -4,11 +4,13 @@
 //! [`ProcessTree`](super::tree::ProcessTree), so faults and CPU time work as for any other program. A fault through the engine would
 //! come tenths of a second late.
 
+use std::collections::BTreeMap;
 use std::ffi::{OsStr, OsString};
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
+use parking_lot::Mutex;
 use quorumbench_config::text::shell_word;
 use rustix::process::{Resource, getrlimit};
 use serde::{Deserialize, Serialize};
@@ -31,7 +33,10 @@ pub(super) struct Container<'a> {
     pub(super) image: &'a Image,
     pub(super) user: User,
     pub(super) folder: &'a Path,
+    /// A folder that it sees at [`HERE_IN_CONTAINER`].
     pub(super) read_only_folder: Option<&'a Path>,
+    /// A file that replaces its `/etc/passwd`.
+    pub(super) passwd: Option<&'a Path>,
     pub(super) variables: &'a [(OsString, Option<OsString>)],
     pub(super) mark: u64,
     /// The id in the names and labels of all containers of one sweeper.
@@ -43,6 +48,7 @@ impl Image {
     pub fn find(name: &str, installed: Vec<PathBuf>) -> Result<Self, String> {
         let engines: Vec<Engine> = installed.into_iter().map(Engine).collect();
         if let Some(engine) = engines.iter().find(|engine| engine.ask(&["image", "inspect", name]).is_ok()) {
+            engine.check_daemon()?;
             return Ok(Self { engine: engine.clone(), name: name.into() });
         }
         let mut problem = "neither podman nor docker is in PATH; install one, as with `sudo apt install podman`".into();
@@ -56,12 +62,41 @@ impl Image {
         }
         Err(problem)
     }
+
+    /// Returns the image's `/etc/passwd` with a line for a user, if Docker would leave that user without a name. Podman adds one
+    /// itself, and programs such as `initdb` need it. An image without `cat` keeps its file.
+    pub fn passwd_with(&self, user: User) -> Option<String> {
+        static READ: Mutex<BTreeMap<String, Option<String>>> = Mutex::new(BTreeMap::new());
+        if !self.engine.has_daemon() || user.is_root() {
+            return None;
+        }
+        let cat = ["run", "--rm", "--pull=never", "--network=none", "--entrypoint=cat", &self.name, "/etc/passwd"];
+        let passwd = READ.lock().entry(self.name.clone()).or_insert_with(|| self.engine.ask(&cat).ok()).clone()?;
+        let (User { uid, gid }, id) = (user, user.uid.to_string());
+        let is_known = passwd.lines().any(|line| line.split(':').nth(2) == Some(&id));
+        (!is_known).then(|| format!("{}\nquorumbench:x:{uid}:{gid}::/:/bin/sh\n", passwd.trim_end()))
+    }
 }
 
 impl Engine {
     /// Returns whether containers are children of a daemon, and so inherit nothing from the run.
     pub fn has_daemon(&self) -> bool {
         !self.0.ends_with(PODMAN)
+    }
+
+    /// Fails if a daemon would start containers that share neither this machine's network nor its processes.
+    fn check_daemon(&self) -> Result<(), String> {
+        if !self.has_daemon() {
+            return Ok(());
+        }
+        let info = self.ask(&["info", "--format={{.Name}} {{.SecurityOptions}}"]).unwrap_or_default();
+        let own_name = rustix::system::uname().nodename().to_string_lossy().into_owned();
+        let why = match info.split_whitespace().next() {
+            _ if info.contains("name=rootless") => "is rootless, so its containers have a network of their own".into(),
+            Some(name) if name != own_name => format!("runs on {}, where faults cannot reach", name.escape_debug()),
+            _ => return Ok(()),
+        };
+        Err(format!("Docker's daemon {why}; use Podman, or a daemon of root on this machine"))
     }
 
     /// Removes the containers of a sweeper, with their volumes.
@@ -116,8 +151,14 @@ impl Container<'_> {
         ];
         // Podman ignores the limits of its config once `--ulimit` is given, and its built-in ones may exceed this machine's.
         options.extend(own_limits().map(|(name, limit)| format!("--ulimit={name}={limit}:{limit}")));
-        options.extend(self.read_only_folder.map(|folder| format!("--volume={0}:{0}:ro", folder.display())));
-        if !image.engine.has_daemon() && !User::current().is_root() {
+        options.extend(
+            self.read_only_folder.map(|folder| format!("--volume={}:{HERE_IN_CONTAINER}:ro", folder.display())),
+        );
+        options.extend(self.passwd.map(|file| format!("--volume={}:/etc/passwd:ro", file.display())));
+        if image.engine.has_daemon() {
+            // A daemon with `userns-remap` would give the processes to another user.
+            options.push("--userns=host".into());
+        } else if !User::current().is_root() {
             options.push("--userns=keep-id".into());
         }
         for (name, value) in self.variables {
@@ -162,6 +203,8 @@ fn name_prefix(owner: u64) -> String {
     format!("quorumbench-{owner:016x}-")
 }
 
+/// The path of a description's folder in a container. Its own could hide a folder of the image.
+pub const HERE_IN_CONTAINER: &str = "/quorumbench-here";
 /// The engines, in the order in which they are tried. Podman may also be installed under the name `docker`.
 pub const ENGINES: [&str; 2] = [PODMAN, "docker"];
 const PODMAN: &str = "podman";

@@ -171,9 +171,16 @@ impl Sweeper {
     fn in_containers(&mut self, launch: &Launch, image: &Image, folder: &Path, mark: u64) -> io::Result<Launch> {
         self.leftovers.engine = Some(image.engine.clone());
         self.outlet.send(&self.leftovers)?;
+        let user = launch.user.unwrap_or_else(User::current);
+        let passwd = self.folder().join(format!("passwd-{}", self.containers));
+        let has_passwd = image.passwd_with(user).map(|text| fs::write(&passwd, text)).transpose()?.is_some();
+        if has_passwd {
+            fs::set_permissions(&passwd, fs::Permissions::from_mode(0o644))?;
+        }
         let container = Container {
             image,
-            user: launch.user.unwrap_or_else(User::current),
+            user,
+            passwd: has_passwd.then_some(&*passwd),
             folder,
             read_only_folder: launch.read_only_folder.as_deref(),
             variables: &launch.variables,

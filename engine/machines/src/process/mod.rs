@@ -5,6 +5,7 @@ pub mod child;
 pub mod container;
 pub(crate) mod descriptors;
 pub mod error;
+pub mod firewall;
 pub mod foreign;
 pub mod ports;
 mod seccomp;

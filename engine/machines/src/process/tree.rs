@@ -92,6 +92,15 @@ impl ProcessTree {
         }
     }
 
+    /// Sends a signal to the oldest process that has not ended, unless that is `except`. Returns it; `None` if all have ended.
+    pub fn signal_oldest(&self, sent: Signal, except: Option<u32>) -> Option<u32> {
+        let oldest = self.processes().find(|&process| !has_ended(process))?;
+        if except != Some(oldest) {
+            signal(oldest, sent);
+        }
+        Some(oldest)
+    }
+
     /// Returns whether a thread can still run. SIGSTOP takes effect only once the thread that gets it is scheduled.
     pub fn has_running_thread(&self) -> bool {
         self.processes().any(has_running_thread)

@@ -10,7 +10,7 @@ use super::{Host, Hosts, in_parallel};
 impl Hosts {
     /// Explains why some host cannot have a ring for each of its nodes in one of these points; `None` if all can.
     pub fn missing_rings(&self, points: &[Point]) -> Option<String> {
-        let with_rings = points.iter().filter(|point| !point.cluster.protocol.info().has_clients_here);
+        let with_rings = points.iter().filter(|point| !point.cluster.protocol.is_system());
         let points: Vec<_> = with_rings.map(|point| self.as_cluster(point)).collect();
         let placed: Vec<_> = points.iter().map(|point| (point, self.places(point))).collect();
         let probe = |&host: &usize| {

@@ -14,7 +14,7 @@ use serde_json::Value as Json;
 use super::clock::LOOSE_NS;
 use super::descriptions::description;
 use super::message::{Link, Question};
-use super::places::{UNLISTED, ports_of};
+use super::places::{UNLISTED, dialers, ports_of};
 use super::{Host, Hosts, HostsError, echo, in_parallel};
 use crate::host::doctor::{Finding, OTHER_FOLDER, Touches};
 
@@ -127,7 +127,7 @@ impl Hosts {
     }
 
     /// Measures the round trip from each host to each other one that nodes of `point` use. Hosts are given by their indices,
-    /// and this machine by [`UNLISTED`] if it has the clients.
+    /// and this machine by [`UNLISTED`] if it talks to the members of a system.
     ///
     /// # Errors
     /// [`HostsError`] with each link that is blocked.
@@ -143,9 +143,9 @@ impl Hosts {
         let mut echoes = Vec::new();
         let mut failed = Vec::new();
         for (id, &host) in replicas.iter().enumerate() {
-            for (port, is_for_conductor) in ports_of(point, id) {
+            for (port, is_for_clients) in ports_of(point, id) {
                 match self.all[host].echo(port, datagrams) {
-                    Ok(address) => echoes.push((host, id, address, is_for_conductor)),
+                    Ok(address) => echoes.push((host, id, address, is_for_clients)),
                     Err(error) => failed.push(error.to_string()),
                 }
             }
@@ -153,7 +153,9 @@ impl Hosts {
         let try_from = |&from: &usize| {
             // Each host begins with the next one, so that not all ask the same at once.
             let mut targets = echoes.clone();
-            targets.retain(|&(to, .., is_for_conductor)| to != from && is_for_conductor == (from == UNLISTED));
+            targets.retain(|&(to, .., is_for_clients)| {
+                to != from && dialers(point, &places, is_for_clients).contains(&from)
+            });
             targets.shared_sort_by_key(|(to, ..)| (*to < from, *to));
             let ask = |to| match self.all.get(from) {
                 Some(host) => host.connection.ask_unnamed(Question::Try { to, datagrams, throughput }),
@@ -172,7 +174,7 @@ impl Hosts {
             match link {
                 Ok(link) => links.push(([from, to], link)),
                 Err(error) if from == UNLISTED => failed.push(format!(
-                    "this machine cannot reach member {id} on {target} ({address}): {error}; the clients of {} run here, so \
+                    "this machine cannot reach member {id} on {target} ({address}): {error}; it talks to the members of {}, so \
                      run quorumbench in the hosts' network, or there, open TCP ports {}",
                     point.cluster.protocol,
                     ports(point)

@@ -8,7 +8,7 @@ use quorumbench_config::sorting::SharedSort;
 use quorumbench_config::spec::{Point, Run, TransportName};
 use quorumbench_config::text::{joined, time_text};
 
-use super::places::{UNLISTED, ports_of};
+use super::places::{UNLISTED, dialers, ports_of};
 use super::{Hosts, HostsError, in_parallel};
 
 /// A port that the nodes of one host must reach on another.
@@ -73,9 +73,13 @@ impl Hosts {
         let (places, datagrams) = (self.places(point), point.cluster.transport == TransportName::Quic);
         let mut needs = BTreeSet::new();
         for (id, &to) in places[..point.replica_nodes()].iter().enumerate() {
-            for (port, is_for_conductor) in ports_of(point, id) {
-                let sources = if is_for_conductor { &[UNLISTED][..] } else { &places };
-                needs.extend(sources.iter().map(|&from| Need { from, to, port, datagrams }));
+            for (port, is_for_clients) in ports_of(point, id) {
+                needs.extend(dialers(point, &places, is_for_clients).into_iter().map(|from| Need {
+                    from,
+                    to,
+                    port,
+                    datagrams,
+                }));
             }
         }
         needs

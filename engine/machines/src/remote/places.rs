@@ -3,8 +3,8 @@
 //! Points that are compared must not differ in the way from a client to its replica. So the hosts get their roles once, for
 //! all points of a run, and no first leader runs beside a client unless there is only one host.
 //!
-//! The clients of a system, such as etcd, stay on the conductor's machine. A result's `hosts.clients` is then `here`,
-//! unless that machine is one of the listed hosts.
+//! The clients of a system, such as etcd, stay on the conductor's machine if no host is left for them. A result's `hosts.clients` is
+//! then `here`, unless that machine is one of the listed hosts.
 //!
 //! The workers of gossip and failure detection run on all hosts that are not reserved for clients. By default, each of
 //! these hosts runs as many workers as the smallest has cores, up to a total of 63.
@@ -33,7 +33,7 @@ impl Roles {
     ///
     /// The largest cluster has a host for each replica, and the clients have the rest. If none is left, they share the host of
     /// the replica that they talk to in the fewest points. Points that run trials have neither, and do not count.
-    /// Clients that stay with the conductor need no host.
+    /// The clients of systems never share a host.
     fn of(reserved: &[Option<HostRole>], points: &[Point]) -> Self {
         let hosts = |fits: &dyn Fn(Option<HostRole>) -> bool| -> Vec<usize> {
             (0..reserved.len()).filter(|&host| fits(reserved[host])).collect()
@@ -41,16 +41,14 @@ impl Roles {
         let mut replicas = hosts(&|role| role != Some(HostRole::Clients));
         let clients = hosts(&|role| role == Some(HostRole::Clients));
         let points: Vec<_> = points.iter().filter(|point| point.cluster.protocol.orders()).collect();
-        if !points.is_empty() && points.iter().all(|point| point.cluster.protocol.info().has_clients_here) {
-            return Self { replicas, clients: Vec::new() };
-        }
         if !clients.is_empty() || points.is_empty() {
             return Self { replicas, clients };
         }
         let free = hosts(&|role| role.is_none());
         let needed = points.iter().map(|point| hosts_needed(point, replicas.len())).max().unwrap_or(1);
+        let are_systems = points.iter().all(|point| point.cluster.protocol.is_system());
         let clients = free[free.len().saturating_sub(replicas.len() - needed)..].to_vec();
-        if !clients.is_empty() {
+        if !clients.is_empty() || are_systems {
             replicas.retain(|host| !clients.contains(host));
             return Self { replicas, clients };
         }
@@ -78,7 +76,7 @@ impl Roles {
         }
         places[..=leader].rotate_left(1);
         let mut places = places.repeat(point.cluster.cores);
-        if !point.cluster.protocol.info().has_clients_here {
+        if !point.cluster.protocol.is_system() || self.clients.iter().all(|host| !self.replicas.contains(host)) {
             places.extend(self.clients.iter().cycle().take(point.load.clients));
         }
         places
@@ -100,17 +98,31 @@ impl Roles {
     }
 }
 
-/// Returns the ports of a replica, each 0 if the host chooses it, and each with whether only the conductor connects to it.
+/// Returns the ports of a replica, each 0 if the host chooses it, and each with whether it is that of a system's clients.
 pub(super) fn ports_of(point: &Point, id: usize) -> impl Iterator<Item = (u16, bool)> {
     let info = point.cluster.protocol.info();
-    (0..info.ports).map(move |nth| (point.port(id * info.ports + nth), info.has_clients_here && nth == 0))
+    (0..info.ports).map(move |nth| (point.port(id * info.ports + nth), info.system.is_some() && nth == 0))
+}
+
+/// Lists the hosts that connect to such a port, given the `places` of a point's nodes. The conductor is a client of any system.
+pub(super) fn dialers(point: &Point, places: &[usize], is_for_clients: bool) -> Vec<usize> {
+    let (replicas, clients) = places.split_at(point.replica_nodes());
+    match () {
+        () if is_for_clients => [clients, &[UNLISTED]].concat(),
+        () if point.cluster.protocol.is_system() => replicas.to_vec(),
+        () => places.to_vec(),
+    }
 }
 
 /// Returns how many of so many hosts the replicas of a point take. Replicas that must share hosts anyway leave one to the
 /// clients, unless that would put all of them on one.
 fn hosts_needed(point: &Point, hosts: usize) -> usize {
     let replicas = point.cluster.replicas;
-    if replicas <= hosts { replicas } else { (hosts - 1).max(2).min(hosts) }
+    if replicas <= hosts || point.cluster.protocol.is_system() {
+        replicas.min(hosts)
+    } else {
+        (hosts - 1).max(2).min(hosts)
+    }
 }
 
 impl Hosts {
@@ -119,7 +131,8 @@ impl Hosts {
         let wanted = Roles::of(&self.list.reserved(), points);
         let mut roles = self.roles.lock();
         let has_room = |roles: &Roles| roles.replicas.len() >= wanted.replicas.len() && !roles.clients.is_empty();
-        let kept = roles.take().filter(|roles| wanted.clients.is_empty() || has_room(roles));
+        let are_systems = points.iter().all(|point| point.cluster.protocol.is_system());
+        let kept = roles.take().filter(|roles| wanted.clients.is_empty() || are_systems || has_room(roles));
         roles.insert(kept.unwrap_or(wanted)).clone()
     }
 
@@ -218,8 +231,8 @@ impl HostList {
         if !clients.is_empty() {
             let _ = write!(text, ", {of_clients} (clients)");
         }
-        let infos = points.iter().map(|point| point.cluster.protocol.info());
-        let here: BTreeSet<&str> = infos.filter(|info| info.has_clients_here).map(|info| info.name).collect();
+        let without_hosts = points.iter().filter(|point| roles.places(point).len() == point.replica_nodes());
+        let here: BTreeSet<&str> = without_hosts.map(|point| point.cluster.protocol.name()).collect();
         if !here.is_empty() {
             let _ = write!(text, "; the clients of {} run on this machine", joined(&Vec::from_iter(here), "and"));
         }

@@ -37,6 +37,8 @@ pub struct HostsReport {
     /// where it is [`UNLISTED`](super::UNLISTED).
     pub places: Vec<usize>,
     pub names: Vec<String>,
+    /// True if the clients are threads of the conductor.
+    pub has_clients_here: bool,
     /// The CPU of each node on its host; none unless all are pinned.
     pub cpus: Vec<usize>,
     /// The worst interference of any host.
@@ -138,6 +140,33 @@ impl PointHosts {
         wanted.map(|wanted| host.connection.ask(Question::Reserve { wanted, datagrams: true })).collect()
     }
 
+    /// Returns the clients of each host that has any, by their indices among the nodes.
+    pub fn clients_by_host(&self, point: &Point) -> Vec<Vec<usize>> {
+        let mut clients = BTreeMap::<usize, Vec<usize>>::new();
+        (point.replica_nodes()..self.places.len())
+            .for_each(|node| clients.entry(self.places[node]).or_default().push(node));
+        clients.into_values().collect()
+    }
+
+    /// Fails if a member shares its network with another node. A firewall could not tell their packets apart.
+    pub fn check_own_networks(&self, point: &Point) -> io::Result<()> {
+        let mut places = self.places.clone();
+        places.resize(point.nodes(), self.hosts.own_place());
+        for member in 0..point.replica_nodes() {
+            let address = self.host(member).address;
+            let shares = |node: usize| self.hosts.all.get(places[node]).is_some_and(|host| host.has(address));
+            if (0..places.len()).any(|node| node != member && shares(node)) {
+                return Err(io::Error::other(format!(
+                    "{}: a network partition needs a host for each member of {}, and member {member} shares its network with another \
+                     member or with the clients; add hosts, or leave out the fault",
+                    self.name(member),
+                    point.cluster.protocol
+                )));
+            }
+        }
+        Ok(())
+    }
+
     /// Returns the CPUs of a node on its host.
     fn cpus(&self, point: &Point, node: usize) -> NodeCpus {
         if !point.cluster.protocol.info().has_one_thread {
@@ -234,7 +263,8 @@ impl PointHosts {
     /// Returns the observations of all hosts. `cpu_ns` has the CPU time of each node in the window.
     pub fn report(&self, point: &Point, cpu_ns: &[u64], datagram_bytes: Option<u16>) -> io::Result<HostsReport> {
         let mut places = self.places.clone();
-        if point.cluster.protocol.info().has_clients_here {
+        let has_clients_here = point.cluster.protocol.is_system() && self.clients_by_host(point).is_empty();
+        if has_clients_here {
             places.resize(point.nodes(), self.hosts.own_place());
         }
         let hosts: Vec<usize> = (0..self.hosts.all.len()).filter(|host| places.contains(host)).collect();
@@ -267,6 +297,7 @@ impl PointHosts {
         });
         Ok(HostsReport {
             places: places.clone(),
+            has_clients_here,
             names: places.iter().map(|&place| self.hosts.name(place).to_owned()).collect(),
             cpus: cpus.iter().map(|cpus| cpus.own).collect::<Option<_>>().unwrap_or_default(),
             interference,

@@ -3,9 +3,15 @@
 use quorumbench_config::spec::{OwnSetting, SettingForm};
 
 /// The keys that each system has.
-pub(crate) const SYSTEM_SETTINGS: [OwnSetting; 5] = [
+pub(crate) const SYSTEM_SETTINGS: [OwnSetting; 6] = [
     OwnSetting::new("program", SettingForm::Paths, "auto", "the executable of the members; auto for the installed one"),
     OwnSetting::new("args", SettingForm::WordLists, "auto", "further arguments of each member; auto for none"),
+    OwnSetting::new(
+        UPGRADE_TO,
+        SettingForm::Path,
+        "auto",
+        "the changes with which a rolling restart brings members back, as `KEY=VALUE; KEY=VALUE`, which --to sets; auto for none",
+    ),
     OwnSetting::new(
         "endpoints",
         SettingForm::Words,
@@ -27,6 +33,8 @@ pub(crate) const SYSTEM_SETTINGS: [OwnSetting; 5] = [
          running cluster",
     ),
 ];
+
+pub(crate) const UPGRADE_TO: &str = "upgrade_to";
 
 /// The value of the key `user` without authentication.
 pub(crate) const NO_USER: &str = "none";

@@ -1,12 +1,14 @@
 //! Injects faults into started members, and checks that they took effect.
 //!
-//! `kill`, `restart` and `pause` are signals. With `power-off`, a member stops with its connections open, is killed
+//! `stop`, `kill`, `restart` and `pause` are signals. With `power-off`, a member stops with its connections open, is killed
 //! before it restarts, and keeps the data that it had not synced.
 
-use std::io::{self, ErrorKind};
+use std::io;
 use std::thread;
 use std::time::{Duration, Instant};
 
+use quorumbench_config::spec::Placement;
+use quorumbench_harness::cluster::StopOutcome;
 use quorumbench_harness::cluster::faults::running::Cluster as _;
 use quorumbench_harness::cluster::faults::{ActiveFaults, FaultTarget};
 use quorumbench_harness::cluster::reports::control::Control;
@@ -14,8 +16,10 @@ use quorumbench_harness::cluster::reports::event::EventKind;
 use quorumbench_harness::cluster::reports::orders::{Order, ReplicaStatus};
 use quorumbench_machines::packets::{LinkFault, LinkLoss};
 use quorumbench_machines::process::error::DriveError;
-use quorumbench_protocols::NodeId;
+use quorumbench_protocols::{Nanos, NodeId, PeerSet};
 
+use super::client_host::ToClients;
+use super::clients::FaultState;
 use super::{PAUSE, SystemCluster};
 
 impl SystemCluster {
@@ -73,20 +77,32 @@ impl SystemCluster {
     }
 
     pub(super) fn start_member(&mut self, id: usize) -> io::Result<()> {
-        self.service.board.lock().members[id].is_killed = false;
+        self.set_killed(id, false);
         self.stopped_since[id] = None;
         self.members.as_mut().map_or(Ok(()), |members| members.start(id, &self.network))
     }
 
     pub(super) fn kill_member(&mut self, id: usize) {
         self.members.iter_mut().for_each(|members| members.kill(id));
-        self.service.board.lock().members[id].is_killed = true;
-        self.service.note(id, Err(ErrorKind::ConnectionRefused.into()));
+        self.stopping = self.stopping.without(NodeId(id as u32));
+        self.set_killed(id, true);
     }
 
-    /// Tells the mover which links the faults of the members cut or slow down.
+    fn set_killed(&self, id: usize, is_killed: bool) {
+        self.service.set_killed(id, is_killed);
+        self.hosted_clients.tell(&ToClients::Killed(id, is_killed));
+    }
+
+    /// Tells the mover, or the firewalls of the hosts, which links the faults of the members cut or slow down.
     pub(super) fn update_links(&self) {
         self.network.set_faults(self.link_faults());
+        let Some(members) = &self.members else { return };
+        let all = PeerSet::first(self.faults.len());
+        for id in all.iter() {
+            let to = all.without(id).iter().filter(|&other| self.is_cut(id, other)).collect();
+            let from = all.without(id).iter().filter(|&other| self.is_cut(other, id)).collect();
+            members.set_cuts(id.0 as usize, [to, from]);
+        }
     }
 
     fn is_cut(&self, from: NodeId, to: NodeId) -> bool {
@@ -107,7 +123,17 @@ impl SystemCluster {
     /// Tells the clients that a fault begins or ends now.
     fn note_fault(&self) {
         let has_link_fault = self.has_loss || self.link_faults().iter().any(|link| link.is_cut || link.extra_ns > 0);
-        self.service.recovery.lock().note_fault(self.now(), has_link_fault);
+        // A firewall cannot tell the clients of one host apart, so each stops using its connections.
+        let point = &self.service.point;
+        let clients = (point.replica_nodes()..point.nodes()).filter(|_| point.cluster.placement == Placement::Hosts);
+        let unreachable = |client: NodeId| {
+            let members = PeerSet::first(self.faults.len()).iter();
+            members.filter(|&id| self.is_cut(client, id) || self.is_cut(id, client)).map(|id| 1_u64 << id.0).sum()
+        };
+        let unreachable = clients.map(|client| unreachable(NodeId(client as u32))).collect();
+        let state = FaultState { has_link_fault, is_stopping: !self.stopping.is_empty(), unreachable };
+        self.service.note_fault(&state);
+        self.hosted_clients.tell(&ToClients::Fault(state));
     }
 
     fn not_reached(&self, id: usize, fault: &str) -> io::Error {
@@ -130,8 +156,33 @@ impl FaultTarget for SystemCluster {
         Some(ReplicaStatus { delivered, ..ReplicaStatus::default() })
     }
 
+    fn stop(&mut self, index: usize) -> Result<(), DriveError> {
+        self.stopping = self.stopping.with(NodeId(index as u32));
+        self.note_fault();
+        self.set_paused(index, false);
+        let stopped = self.members.as_mut().map_or(Ok(()), |members| members.stop(index, &self.network));
+        stopped.map_err(|error| self.failed(error))
+    }
+
+    fn stop_outcome(&mut self, index: usize) -> Option<StopOutcome> {
+        self.service.hurry();
+        self.members.as_mut()?.stop_outcome(index)
+    }
+
+    fn choose_build(&mut self, is_upgrade: bool) -> Result<bool, DriveError> {
+        self.prepare_build(is_upgrade).map_err(|error| self.failed(error))
+    }
+
+    fn serves_since(&self, index: usize, since: Nanos) -> bool {
+        self.has_returned(index, since)
+    }
+
     fn kill(&mut self, index: usize) -> Result<(), DriveError> {
-        self.look(&mut || true).map_err(|error| self.failed(error))?;
+        self.look(&mut || true).or_else(|error| self.give_up_member(error)).map_err(|error| self.failed(error))?;
+        // Only a member that was stopped gracefully changes its build.
+        if let Some(members) = self.members.as_mut().filter(|_| self.stopping.contains(NodeId(index as u32))) {
+            members.are_upgraded[index] = self.rolling.is_upgrade;
+        }
         self.note(EventKind::Killed, index);
         self.note_fault();
         self.kill_member(index);
@@ -164,12 +215,16 @@ impl FaultTarget for SystemCluster {
         self.restarted = Some(index);
         self.note(EventKind::Restarted, index);
         self.note_fault();
+        if self.service.point.has_rolling_restart() {
+            self.await_return(index, self.now());
+        }
         self.start_member(index).map_err(|error| self.failed(error))
     }
 
     fn order(&mut self, index: usize, order: Order) {
         let Some(faults) = self.faults.get_mut(index) else {
-            return self.shared[index - self.faults.len()].orders.send(order);
+            self.clients.order(NodeId(index as u32), order);
+            return self.hosted_clients.tell(&ToClients::Order(NodeId(index as u32), order));
         };
         let (was_paused, former_delay) = (faults.paused, faults.slowdowns.disk);
         let event = faults.take(order, NodeId(index as u32), 0);

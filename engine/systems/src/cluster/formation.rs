@@ -121,7 +121,7 @@ impl SystemCluster {
         for index in 0..description.setup.len() {
             let (began, mut is_told) = (Instant::now(), false);
             loop {
-                let problem = match self.try_setup(index, patience, goes_on)? {
+                let problem = match self.try_setup(description, index, patience, goes_on)? {
                     Some(status) if status.success() => break,
                     Some(_) if began.elapsed() < patience => {
                         if !is_told && began.elapsed() > USUAL_SETUP_TIME {
@@ -147,12 +147,13 @@ impl SystemCluster {
     /// Runs a command of `setup` once. Returns `None` if it has not ended in time.
     fn try_setup(
         &mut self,
+        description: &Description,
         index: usize,
         patience: Duration,
         goes_on: &mut dyn FnMut() -> bool,
     ) -> io::Result<Option<ExitStatus>> {
         let began = Instant::now();
-        setup_of(&mut self.members).start(index, &self.service.settings, &self.network)?;
+        setup_of(&mut self.members).start(description, Some(index), &self.service.settings, &self.network)?;
         loop {
             self.look(goes_on)?;
             let status = setup_of(&mut self.members).take_exit_status()?;
@@ -283,7 +284,7 @@ impl SystemCluster {
         format!("every member claims to lead, so {cause} never joined one cluster{}", self.last_responses())
     }
 
-    fn why_not_ready(&self, patience: Duration) -> String {
+    pub(super) fn why_not_ready(&self, patience: Duration) -> String {
         let seconds = patience.as_secs();
         let id = self.service.board.lock().members.iter().position(|member| !member.status.serves).unwrap_or_default();
         let words = self.members.as_ref().map(|members| members.last_words(id)).unwrap_or_default();
@@ -334,7 +335,7 @@ impl SystemCluster {
     }
 }
 
-fn setup_of(members: &mut Option<StartedMembers>) -> &mut Setup {
+pub(super) fn setup_of(members: &mut Option<StartedMembers>) -> &mut Setup {
     members.as_mut().and_then(|members| members.setup.as_mut()).expect("the description has commands in `setup`")
 }
 

@@ -43,6 +43,8 @@ pub(super) struct Gateway {
     /// The time, and the result of [`Service::entry`], as of the last [`look`](Self::look).
     now: Nanos,
     entry: (Option<usize>, u64),
+    /// The members that a partition between hosts keeps from this client, as bits. Their links stand still.
+    unreachable: u64,
     /// The time at which the links are next looked after.
     tend_at: Nanos,
     /// The time from which the next wait must be for all links.
@@ -163,6 +165,7 @@ impl Gateway {
             clock: service.control.clock(),
             now: Nanos::ZERO,
             entry: service.entry(),
+            unreachable: 0,
             tend_at: Nanos::ZERO,
             watch_all_at: Nanos::ZERO,
             succeeded: None,
@@ -197,6 +200,17 @@ impl Gateway {
     fn look(&mut self) {
         self.now = self.clock.now();
         self.entry = self.service.entry();
+        let index = self.client.0 as usize - self.service.addresses.len();
+        let unreachable = self.service.unreachable[index].load(Ordering::Relaxed);
+        if std::mem::replace(&mut self.unreachable, unreachable) != unreachable {
+            self.links.iter_mut().for_each(|link| link.is_due = true);
+        }
+    }
+
+    /// Returns the connection of a link, unless a partition has cut it.
+    fn reachable(&self, index: usize) -> Option<&MemberConnection> {
+        let link = &self.links[index];
+        link.connection.as_ref().filter(|_| self.unreachable >> link.member & 1 == 0)
     }
 
     /// Returns the system's version for one that the client expects. Until an answer tells it another, the client knows only
@@ -277,9 +291,10 @@ impl Gateway {
 
     /// Gives a link a turn, and handles its replies.
     fn turn(&mut self, index: usize, is_readable: bool) -> io::Result<()> {
+        let is_reachable = self.reachable(index).is_some();
         let link = &mut self.links[index];
         link.is_due = false;
-        let Some(connection) = &mut link.connection else { return Ok(()) };
+        let Some(connection) = link.connection.as_mut().filter(|_| is_reachable) else { return Ok(()) };
         let received_bytes = connection.received_bytes();
         let accepted = (!link.is_up).then(|| connection.accepted());
         let turned = connection.turn(is_readable);
@@ -346,8 +361,7 @@ impl Gateway {
 
     /// Waits until a link has work, and no longer than `limit_ns`, and does that work.
     fn serve(&mut self, limit_ns: u64) -> io::Result<()> {
-        let connections =
-            self.links.iter().enumerate().filter_map(|(index, link)| Some((index, link.connection.as_ref()?)));
+        let connections = (0..self.links.len()).filter_map(|index| Some((index, self.reachable(index)?)));
         let limit = connections.clone().fold(Duration::from_nanos(limit_ns), |limit, (_, it)| it.time_to_turn(limit));
         // The idle links are watched only now and then.
         let mut busy = connections.filter(|&(index, _)| !self.links[index].is_up || !self.links[index].open.is_empty());
@@ -358,7 +372,7 @@ impl Gateway {
             return self.turn(index, false);
         }
         self.watch_all_at = self.now + TEND_PAUSE_NS;
-        let interest = |index: usize| Some((index, self.links[index].connection.as_ref()?.interest()));
+        let interest = |index: usize| Some((index, self.reachable(index)?.interest()));
         let (mut indices, mut interests): (Vec<_>, Vec<_>) = (0..self.links.len()).filter_map(interest).unzip();
         wait(&mut interests, limit)?;
         let mut events = interests.iter().map(|interest| !interest.revents().is_empty());

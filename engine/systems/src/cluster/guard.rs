@@ -276,7 +276,7 @@ impl Guard {
     }
 
     /// Divides the memory for open requests among the clients, each of which needs one request.
-    fn admit_open_requests(&self) -> io::Result<()> {
+    pub(super) fn admit_open_requests(&self) -> io::Result<()> {
         let usual_bytes = self.is_attached.then_some(USUAL_OPEN_BYTES);
         let Some(max_bytes) = self.setting("max_open_bytes").or(usual_bytes) else { return Ok(()) };
         let clients = self.point.load.clients as u64;

@@ -2,9 +2,11 @@
 
 use std::fmt::Debug;
 use std::io;
+use std::net::SocketAddr;
 use std::time::Duration;
 
 use quorumbench_config::spec::{Placement, Point};
+use quorumbench_harness::cluster::StopOutcome;
 use quorumbench_harness::cluster::real::endpoint::fresh_run;
 use quorumbench_harness::cluster::reports::node_report::NodeReport;
 use quorumbench_harness::cluster::reports::system::MemberLog;
@@ -13,13 +15,13 @@ use quorumbench_machines::process::ports::{ReservedPort, reserve};
 use quorumbench_machines::process::syncs::{BlindSpot, SyncFilter};
 use quorumbench_machines::remote::{HostsReport, PointHosts};
 use quorumbench_node::measure::Window;
-use quorumbench_protocols::NodeId;
+use quorumbench_protocols::{NodeId, PeerSet};
 use quorumbench_transports::Clock;
 
+use crate::adapter::ClusterPlan;
 use crate::adapter::address::MemberAddress;
 use crate::adapter::identity::Identity;
 use crate::adapter::secret::random_number;
-use crate::adapter::{ClusterPlan, System};
 use crate::info::SystemInfo;
 
 mod drivers;
@@ -34,7 +36,7 @@ pub(super) use drivers::{Drivers, DriversReading};
 use hosted::HostedMembers;
 pub use keeper::keeper;
 use local::LocalMembers;
-pub(crate) use local::check_slow_disk;
+pub(crate) use local::check_members;
 pub(super) use setup::Setup;
 use supervisor::MemberUsage;
 
@@ -45,12 +47,14 @@ pub(super) struct StartedMembers {
     processes: Box<dyn MemberProcesses>,
     pub(super) plan: ClusterPlan,
     states: Vec<MemberState>,
+    /// For each member, whether it starts with the build of the upgrade.
+    pub(super) are_upgraded: Vec<bool>,
     /// The command line of member 0.
     pub(super) command: Vec<String>,
     /// The ports of members on this machine.
     reserved: Vec<ReservedPort>,
     /// `None` on this machine. Dropped last, when no member uses the hosts' ports and folders any more.
-    hosts: Option<PointHosts>,
+    pub(super) hosts: Option<PointHosts>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -63,7 +67,19 @@ enum MemberState {
 /// The processes of all members, wherever they run.
 trait MemberProcesses: Debug {
     /// Starts a member that is down, and returns its command line.
-    fn start(&mut self, id: usize, network: &Network) -> io::Result<Vec<String>>;
+    fn start(&mut self, id: usize, is_upgraded: bool, network: &Network) -> io::Result<Vec<String>>;
+
+    /// Begins a graceful stop, which a kill must end.
+    fn stop(&mut self, id: usize, network: &Network) -> io::Result<()>;
+
+    /// Returns `None` while a member is stopping.
+    fn stop_outcome(&mut self, id: usize) -> Option<StopOutcome>;
+
+    /// Drops the packets that a member sends to some others, and those that it gets from some. On this machine, the links do that.
+    fn set_cuts(&self, _id: usize, _cuts: [PeerSet; 2]) {}
+
+    /// Returns the member whose end has failed the last check, which later ones leave out.
+    fn take_failed(&mut self) -> Option<usize>;
 
     /// Kills a member, and waits for its end.
     fn kill(&mut self, id: usize);
@@ -90,13 +106,7 @@ trait MemberProcesses: Debug {
 
 impl StartedMembers {
     /// Reserves ports, finds the program and creates the folders, but starts no member. Only one with a `filter` can have them delayed.
-    pub(super) fn new(
-        point: &Point,
-        adapter: &'static dyn System,
-        run: u64,
-        network: &Network,
-        filter: Option<SyncFilter>,
-    ) -> io::Result<Self> {
+    pub(super) fn new(point: &Point, run: u64, network: &Network, filter: Option<SyncFilter>) -> io::Result<Self> {
         let hosts = (point.cluster.placement == Placement::Hosts).then(|| PointHosts::of(point)).transpose()?;
         let (mut reserved, mut addresses) = (Vec::new(), Vec::new());
         for id in 0..point.cluster.replicas {
@@ -119,12 +129,13 @@ impl StartedMembers {
         let plan = ClusterPlan { addresses, secret: format!("s{:032x}", random_number()?), identity };
         let processes: Box<dyn MemberProcesses> = match &hosts {
             Some(hosts) => Box::new(HostedMembers::new(point, hosts, &plan, filter)?),
-            None => Box::new(LocalMembers::new(point, adapter, run, &plan, filter)?),
+            None => Box::new(LocalMembers::new(point, run, &plan, filter, point.has_slow_disk())?),
         };
         Ok(Self {
             setup: Setup::of(point)?,
             processes,
             states: vec![MemberState::Down; point.cluster.replicas],
+            are_upgraded: vec![false; point.cluster.replicas],
             plan,
             command: Vec::new(),
             reserved,
@@ -139,12 +150,28 @@ impl StartedMembers {
 
     /// Starts a member that is down.
     pub(super) fn start(&mut self, id: usize, network: &Network) -> io::Result<()> {
-        let command = self.processes.start(id, network)?;
+        let command = self.processes.start(id, self.are_upgraded[id], network)?;
         self.states[id] = MemberState::Running;
-        if id == 0 {
+        if id == 0 && !self.are_upgraded[id] {
             self.command = command;
         }
         Ok(())
+    }
+
+    pub(super) fn stop(&mut self, id: usize, network: &Network) -> io::Result<()> {
+        self.processes.stop(id, network)
+    }
+
+    pub(super) fn stop_outcome(&mut self, id: usize) -> Option<StopOutcome> {
+        self.processes.stop_outcome(id)
+    }
+
+    pub(super) fn set_cuts(&self, id: usize, cuts: [PeerSet; 2]) {
+        self.processes.set_cuts(id, cuts);
+    }
+
+    pub(super) fn take_failed(&mut self) -> Option<usize> {
+        self.processes.take_failed()
     }
 
     pub(super) fn kill(&mut self, id: usize) {
@@ -205,15 +232,13 @@ impl StartedMembers {
     }
 
     pub(super) fn addresses(&self) -> io::Result<Vec<MemberAddress>> {
-        let tls = self.plan.identity.as_ref().map(Identity::client_config).transpose().map_err(io::Error::other)?;
-        let address = |id: usize| {
-            let place = self.hosts.as_ref().map(|hosts| format!(" on {}", hosts.name(id))).unwrap_or_default();
-            let socket = self.plan.addresses[id][0];
-            let mut address = MemberAddress::fixed(format!("member {id}{place}"), socket);
-            address.tls = tls.clone().map(|config| (config, socket.ip().into()));
-            address
-        };
-        Ok((0..self.states.len()).map(address).collect())
+        addresses_in(&self.plan, &self.names())
+    }
+
+    /// Returns the members' names in messages.
+    pub(super) fn names(&self) -> Vec<String> {
+        let place = |id| self.hosts.as_ref().map(|hosts| format!(" on {}", hosts.name(id))).unwrap_or_default();
+        (0..self.states.len()).map(|id| format!("member {id}{}", place(id))).collect()
     }
 
     /// Returns the CPU time of all incarnations of a member, in the kernel's ticks of about 10 ms.
@@ -237,18 +262,39 @@ impl StartedMembers {
     }
 }
 
+/// The end of the name of a started member that only a driver talks to.
+pub(super) const THROUGH_DRIVER: &str = " (through the driver)";
+
+/// Returns the addresses at which clients reach the members of a plan, which have these names.
+pub(super) fn addresses_in(plan: &ClusterPlan, names: &[String]) -> io::Result<Vec<MemberAddress>> {
+    let tls = plan.identity.as_ref().map(Identity::client_config).transpose().map_err(io::Error::other)?;
+    let address = |(name, own): (&String, &Vec<SocketAddr>)| {
+        let mut address = MemberAddress::fixed(name.clone(), own[0]);
+        address.tls = tls.clone().map(|config| (config, own[0].ip().into()));
+        address
+    };
+    Ok(names.iter().zip(&plan.addresses).map(address).collect())
+}
+
 /// Checks that the connected hosts can start the members of these points.
 ///
 /// # Errors
 /// A host lacks the program, the address or a port. The message names each host that lacks the program.
 pub fn try_hosts(points: &[Point]) -> io::Result<()> {
     let mut tried = Vec::new();
-    for point in points.iter().filter(|point| point.cluster.placement == Placement::Hosts) {
-        let Some(info) = SystemInfo::of(point.cluster.protocol) else { continue };
-        let needs = (point.cluster.protocol, point.cluster.replicas, &point.settings, point.has_slow_disk());
+    for point in
+        points.iter().filter(|point| point.cluster.placement == Placement::Hosts && point.cluster.protocol.is_system())
+    {
+        let needs = (
+            point.cluster.protocol,
+            point.cluster.replicas,
+            &point.settings,
+            point.has_slow_disk(),
+            point.has_partition(),
+        );
         if !tried.contains(&needs) {
             tried.push(needs);
-            StartedMembers::new(point, info.adapter, fresh_run(), &Network::default(), None)?;
+            StartedMembers::new(point, fresh_run(), &Network::default(), None)?;
         }
     }
     Ok(())

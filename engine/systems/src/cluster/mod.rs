@@ -4,50 +4,50 @@
 use std::io::{self, ErrorKind};
 use std::sync::{Arc, OnceLock};
 use std::thread::{self, JoinHandle};
-use std::time::{Duration, Instant, SystemTime};
+use std::time::{Duration, Instant};
 
-use quorumbench_config::spec::{Point, Run};
+use quorumbench_config::sorting::SharedSort;
+use quorumbench_config::spec::{Fault, Placement, Point, Run};
 use quorumbench_config::text::console::note;
 use quorumbench_harness::cluster::faults::ActiveFaults;
 use quorumbench_harness::cluster::faults::outcome::ClusterReport;
 use quorumbench_harness::cluster::faults::running::Cluster;
-use quorumbench_harness::cluster::nodes::setup::{NodeSetup, RecordOptions};
+use quorumbench_harness::cluster::nodes::setup::NodeSetup;
 use quorumbench_harness::cluster::real::endpoint::fresh_run;
-use quorumbench_harness::cluster::real::loops;
 use quorumbench_harness::cluster::reports::control::{Begun, Control};
 use quorumbench_harness::cluster::reports::event::EventKind;
-use quorumbench_harness::cluster::reports::node_report::{NodeReport, Usage};
-use quorumbench_harness::cluster::reports::orders::Shared;
-use quorumbench_harness::cluster::reports::system::{
-    MemberLog, MemberRecords, ReadBack, SystemReport, TrialFindings, WarmUp,
-};
-use quorumbench_machines::host::NodeCpus;
+use quorumbench_harness::cluster::reports::node_report::NodeReport;
+use quorumbench_harness::cluster::reports::system::{MemberLog, ReadBack, SystemReport, TrialFindings, WarmUp};
 use quorumbench_machines::packets::Network;
 use quorumbench_machines::process::error::DriveError;
 use quorumbench_machines::process::syncs::{BlindSpot, SyncFilter};
-use quorumbench_protocols::{Nanos, NodeId};
-use quorumbench_transports::Transport;
+use quorumbench_node::measure::Staleness;
+use quorumbench_protocols::{Nanos, NodeId, PeerSet};
 
-use crate::adapter::address::MemberAddress;
 use crate::adapter::growth::Growth;
 use crate::info::SystemInfo;
 
 mod after_load;
 mod attach;
 mod board;
+mod client_host;
+mod clients;
 mod faults;
 mod followers;
 mod formation;
 mod further_nodes;
 mod gateway;
 mod guard;
+mod hosted_clients;
 pub(crate) mod logs;
 mod members;
 mod promotions;
 mod read_back;
+mod readings;
 mod recovery;
 pub(crate) mod removal;
 mod restarts;
+mod rolling;
 mod service;
 mod sharing;
 mod staleness;
@@ -58,11 +58,15 @@ mod watchers;
 mod write_samples;
 
 pub(crate) use attach::check_plaintext;
-use board::SILENT;
-use gateway::Gateway;
-pub(crate) use members::check_slow_disk;
-use members::{Drivers, DriversReading, StartedMembers};
+use client_host::ToClients;
+pub use client_host::clients;
+use clients::ClientThreads;
+use hosted_clients::HostedClients;
+pub(crate) use members::check_members;
+use members::{Drivers, StartedMembers, THROUGH_DRIVER};
 pub use members::{keeper, try_hosts};
+use readings::MembersReading;
+use rolling::RollingRestart;
 use service::Service;
 pub use sharing::SharedClusters;
 use sharing::WarmCluster;
@@ -76,7 +80,8 @@ use watchers::Watchers;
 #[expect(clippy::struct_excessive_bools, reason = "independent properties")]
 pub(crate) struct SystemCluster {
     service: Arc<Service>,
-    /// Dropped first, so that they do not see their members fail.
+    /// These two are dropped first, so that they do not see their members fail.
+    hosted_clients: HostedClients,
     drivers: Option<Drivers>,
     /// `None` for a user's own cluster.
     members: Option<StartedMembers>,
@@ -91,9 +96,12 @@ pub(crate) struct SystemCluster {
     has_loss: bool,
     /// The first member whose syncs were to be delayed, but which made none in that time.
     never_delayed: Option<usize>,
-    clients: Vec<JoinHandle<io::Result<NodeReport>>>,
-    /// State shared with each client.
-    shared: Vec<Arc<Shared>>,
+    /// The members that were asked to stop, and still run.
+    stopping: PeerSet,
+    rolling: RollingRestart,
+    clients: ClientThreads,
+    /// The CPU time of the drivers on hosts, and that of their busiest thread.
+    hosted_driver_ns: Option<[u64; 2]>,
     /// The threads that ask for the status of the members.
     pollers: Vec<JoinHandle<()>>,
     watchers: Watchers,
@@ -125,14 +133,6 @@ enum Origin {
     Fresh(u64),
 }
 
-struct MembersReading {
-    cpu_ns: Vec<u64>,
-    drivers: Option<DriversReading>,
-    /// The endpoint that leads, and the one that stands for the leader if none does.
-    leader: Option<usize>,
-    elected: Option<usize>,
-}
-
 impl SystemCluster {
     /// Starts or finds the members, waits until they serve, and starts the clients. `goes_on` is called every few milliseconds.
     pub(crate) fn start(
@@ -154,8 +154,8 @@ impl SystemCluster {
         cluster.is_shared = is_shared;
         cluster.is_checked = setups.iter().any(|setup| setup.record.trace);
         let prepared = cluster.prepare(Growth::of(point, cluster.service.info, timing), goes_on);
+        let prepared = prepared.and_then(|()| cluster.start_clients(setups, goes_on));
         prepared.map_err(|error| if goes_on() { cluster.failed(error) } else { DriveError::Interrupted })?;
-        setups[point.replica_nodes()..].iter().try_for_each(|&setup| cluster.start_client(setup)).map_err(failed)?;
         Ok(Box::new(cluster))
     }
 
@@ -173,20 +173,19 @@ impl SystemCluster {
             Origin::Warm(warm) => (warm.run, warm.warm_up, warm.written_bytes),
             Origin::Fresh(run) => (*run, None, 0),
         };
-        let (mut members, mut drivers) = match origin {
-            Origin::Warm(warm) => (Some(warm.members), warm.drivers),
-            Origin::Fresh(_) if point.is_attached() => (None, Drivers::of(point, info, run, &network)?),
-            Origin::Fresh(_) => (
-                Some(StartedMembers::new(point, info.adapter, run, &network, filter)?),
-                Drivers::of(point, info, run, &network)?,
-            ),
+        let (mut members, mut drivers) = if let Origin::Warm(warm) = origin {
+            (Some(warm.members), warm.drivers)
+        } else {
+            let members =
+                (!point.is_attached()).then(|| StartedMembers::new(point, run, &network, filter)).transpose()?;
+            let hosts = members.as_ref().and_then(|members| members.hosts.as_ref());
+            // The conductor needs a driver for its own requests.
+            let is_alone = hosts.is_some_and(|hosts| !hosts.clients_by_host(point).is_empty());
+            (members, Drivers::of(point, info, run, if is_alone { 1 } else { point.load.clients }, &network)?)
         };
         let mut addresses = members.as_ref().map_or_else(|| attach::reach(point, info), StartedMembers::addresses)?;
         if let Some(drivers) = &drivers {
-            let route = if members.is_some() { " (through the driver)" } else { "" };
-            for address in &mut addresses {
-                *address = MemberAddress::fixed(format!("{}{route}", address.name), drivers.addresses[0]);
-            }
+            drivers.route(&mut addresses, if members.is_some() { THROUGH_DRIVER } else { "" });
         }
         let mut service = Service::new(point, info, addresses, run, control);
         service.settings.drivers = drivers.as_ref().map(|it| it.addresses.clone()).unwrap_or_default();
@@ -211,8 +210,11 @@ impl SystemCluster {
             restarted: None,
             has_loss: false,
             never_delayed: None,
-            clients: Vec::new(),
-            shared: Vec::new(),
+            stopping: PeerSet::EMPTY,
+            rolling: RollingRestart::default(),
+            clients: ClientThreads::default(),
+            hosted_clients: HostedClients::default(),
+            hosted_driver_ns: None,
             pollers: Vec::new(),
             watchers: Watchers::default(),
             staleness: StalenessReaders::default(),
@@ -256,7 +258,6 @@ impl SystemCluster {
             Ok(other.is_none() && cluster.serves()?)
         };
         self.wait_until(&has_settled, goes_on)?;
-        self.staleness.start(&service, &self.network)?;
         self.start_watchers(goes_on)
     }
 
@@ -297,117 +298,55 @@ impl SystemCluster {
         Ok(())
     }
 
-    fn start_client(&mut self, setup: NodeSetup) -> io::Result<()> {
-        let (service, is_checked) = (self.service.clone(), self.is_checked);
-        let control = &self.service.control;
-        let point = &mut self.service.point.clone();
-        // A command that takes as long as usual is not to be sent again.
-        point.load.resend = point.load.resend.max(2 * self.trial.warm_up.latency);
-        // The gateway keeps the history.
-        let mut setup = setup;
-        setup.record = RecordOptions { trace: false, ..setup.record };
-        let shared = Shared::new(point, setup, control.clone());
-        let join = move || {
-            Ok(Box::new(Gateway::new(service, setup.id(), setup.seed, is_checked, setup.record.timeline))
-                as Box<dyn Transport>)
-        };
-        let body = loops::client_body(point, setup, join, shared.clone());
-        let name = format!("{}, {}", point.cluster.protocol, setup.name(point));
-        self.clients.push(self.network.at(setup.id(), || loops::spawn(name, NodeCpus::default(), body))?);
-        self.shared.push(shared);
-        Ok(())
-    }
-
-    /// Takes the readings that are due.
-    fn read_members(&mut self) {
-        let Some(window) = self.service.control.window() else { return };
-        while [window.from, window.until].get(self.readings.len()).is_some_and(|&edge| self.now() >= edge) {
-            let cpu_ns = |id| self.members.as_ref().map_or(0, |members| members.cpu_ns(id));
-            let cpu_ns = (0..self.faults.len()).map(cpu_ns).collect();
-            let drivers = self.drivers.as_ref().map(Drivers::read);
-            let board = self.service.board.lock();
-            self.readings.push(MembersReading { cpu_ns, drivers, leader: board.leader, elected: board.elected() });
+    /// Starts the clients on their hosts, or else here.
+    fn start_clients(&mut self, setups: &[NodeSetup], goes_on: &mut dyn FnMut() -> bool) -> io::Result<()> {
+        let service = self.service.clone();
+        let point = &service.point;
+        let cuts_off_clients =
+            point.cluster.placement == Placement::Hosts && point.faults().iter().any(Fault::cuts_off_clients);
+        if cuts_off_clients && service.board.lock().is_routed {
+            return Err(io::Error::other(
+                "on hosts, the clients of a sharded cluster cannot be cut off; cut only links between members",
+            ));
         }
-    }
-
-    /// Returns the findings that need no history.
-    fn report(&self) -> SystemReport {
-        let Service { board, addresses, counts, control, .. } = &*self.service;
-        let board = board.lock();
-        let versions = board.versions.clone();
-        let report = SystemReport {
-            versions,
-            counts: *counts.lock(),
-            last_error: self.service.last_error.lock().clone(),
-            window: control.window(),
-            driver_cpu_ns: self.driver_cpu_ns(),
-            busiest_driver_ns: self.driver_readings().map(|[before, after]| after.busiest_ns_since(before)),
-            ..SystemReport::default()
-        };
         if let Some(members) = &self.members {
-            return SystemReport {
-                command: members.command.clone(),
-                trial: self.trial,
-                warm_up: self.warm_up,
-                tells_applied: board.members.iter().any(|member| member.status.applied > 0),
-                never_delayed: self.never_delayed,
-                ..report
-            };
+            self.hosted_clients.start(&service, members, setups, self.run, self.trial)?;
         }
-        let proxies: Vec<usize> = (0..addresses.len()).filter(|&id| board.members[id].is_shared).collect();
-        let is_denied = board.members.iter().any(|member| member.status.is_denied)
-            || self.service.info.description.is_some_and(|description| !description.tells_running_leader());
-        let mut by_member = std::mem::take(&mut *self.service.by_member.lock());
-        let mut absences = board.absences(control.clock().now());
-        if self.drivers.is_some() {
-            absences
-                .iter_mut()
-                .filter(|it| it.cause == SILENT)
-                .for_each(|it| it.cause = "the driver is silent or overloaded".into());
+        if !self.hosted_clients.is_empty() {
+            let have_started =
+                |cluster: &Self| service.failure().map_or(Ok(cluster.hosted_clients.have_started()), Err);
+            return self.wait_until(&have_started, goes_on);
         }
-        // Drivers and routers do not tell which member has got a command.
-        if self.drivers.is_some() || board.is_routed {
-            by_member = MemberRecords { unknown: by_member.unknown, ..MemberRecords::default() };
-        }
-        SystemReport {
-            endpoints: addresses.iter().map(|address| address.name.clone()).collect(),
-            began_at: control
-                .window()
-                .map(|it| SystemTime::now() - Duration::from_nanos(self.now().saturating_since(it.from))),
-            elections: board.elections.clone(),
-            absences,
-            is_forwarded: proxies.is_empty()
-                && !is_denied
-                && self.drivers.is_none()
-                && !board.is_routed
-                && self.readings.iter().all(|reading| reading.leader.is_none()),
-            proxies,
-            is_denied,
-            allowance: self.allowance.clone(),
-            by_member,
-            removal: removal::command(&self.service, self.service.written_keys()),
-            ..report
-        }
+        self.staleness.start(&service, &self.network)?;
+        let latency = self.trial.warm_up.latency;
+        setups[point.replica_nodes()..]
+            .iter()
+            .try_for_each(|&setup| self.clients.start(&service, setup, latency, &self.network))
     }
 
-    fn driver_cpu_ns(&self) -> Option<u64> {
-        self.driver_readings().map(|[before, after]| after.cpu_ns.saturating_sub(before.cpu_ns))
-    }
-
-    fn driver_readings(&self) -> Option<[&DriversReading; 2]> {
-        let [before, after] = &self.readings[..] else { return None };
-        Some([before.drivers.as_ref()?, after.drivers.as_ref()?])
-    }
-
-    fn member_report(&self, id: usize) -> NodeReport {
-        let [before, after] = &self.readings[..] else { return NodeReport::default() };
-        let cpu_ns = after.cpu_ns[id].saturating_sub(before.cpu_ns[id]);
-        NodeReport {
-            usage: Usage { cpu_ns, ..Usage::default() },
-            groups_led: [before, after].map(|reading| (reading.elected == Some(id)).into()),
-            peak_rss_bytes: self.members.as_ref().map(|members| members.peak_rss_bytes(id)),
-            ..NodeReport::default()
+    /// Stops the clients, and returns their reports. The service has their other records afterwards.
+    fn end_clients(&mut self) -> Result<(Vec<NodeReport>, Option<Staleness>), DriveError> {
+        let (service, mut staleness) = (self.service.clone(), self.staleness.end());
+        let mut nodes = self.clients.join()?;
+        let hosts = self.hosted_clients.end().ok_or_else(|| self.failed(service.failure().expect("it was noted")))?;
+        for host in hosts {
+            nodes.extend(host.nodes);
+            service.history.lock().extend(host.history);
+            service
+                .foreign_values
+                .lock()
+                .extend(host.foreign_values.into_iter().map(|(hash, value)| (hash, value.into())));
+            service.counts.lock().add(host.counts);
+            let mut last_error = service.last_error.lock();
+            *last_error = host.last_error.or(last_error.take());
+            staleness = staleness.or(host.staleness);
+            if let Some([cpu_ns, busiest_ns]) = host.driver_ns {
+                let [all_ns, most_ns] = self.hosted_driver_ns.unwrap_or_default();
+                self.hosted_driver_ns = Some([all_ns + cpu_ns, most_ns.max(busiest_ns)]);
+            }
         }
+        nodes.shared_sort_by_key(|(id, _)| *id);
+        Ok((nodes.into_iter().map(|(_, report)| report).collect(), staleness))
     }
 
     fn failed(&self, error: io::Error) -> DriveError {
@@ -434,6 +373,7 @@ impl SystemCluster {
 impl Cluster for SystemCluster {
     fn begin(&mut self, begun: Begun) {
         self.service.control.begin(begun);
+        self.hosted_clients.tell(&ToClients::Begin(begun));
         self.network.begin(begun.window);
         self.members.iter().for_each(|members| members.begin(begun.window, self.service.control.clock()));
     }
@@ -443,22 +383,24 @@ impl Cluster for SystemCluster {
         match self.look(&mut || true) {
             // The drill of a running cluster keeps its result.
             Err(error) if self.members.is_none() => self.service.fail(&error),
-            looked => looked.map_err(|error| self.failed(error))?,
+            looked => looked.or_else(|error| self.give_up_member(error)).map_err(|error| self.failed(error))?,
         }
         self.check_stopped_members().map_err(|error| self.failed(error))?;
+        self.check_return();
         if let Some(error) = self.service.failure()
-            && self.load_stopped_at().is_none()
+            && (self.load_stopped_at().is_none() || self.hosted_clients.has_lost_host())
         {
             return Err(self.failed(error));
         }
-        if let Some(failed) = self.clients.iter().position(JoinHandle::is_finished) {
-            loops::join(self.clients.remove(failed))?;
-        }
+        self.clients.check()?;
         for id in 0..self.faults.len() {
             if !self.faults[id].behind.is_empty() {
                 self.service.hurry();
                 let status = self.service.board.lock().members[id].status.clone();
-                let reached = if status.serves { self.faults[id].catch_up(status.applied, 0) } else { Vec::new() };
+                // A leader lacks nothing, although its index may have begun anew.
+                let applied =
+                    if status.leads && self.service.point.has_rolling_restart() { u64::MAX } else { status.applied };
+                let reached = if status.serves { self.faults[id].catch_up(applied, 0) } else { Vec::new() };
                 reached.into_iter().for_each(|kind| self.note(kind, id));
             }
         }
@@ -468,22 +410,30 @@ impl Cluster for SystemCluster {
     fn load_stopped_at(&self) -> Option<Nanos> {
         // The command that met the failure was due a moment before it, and is no error of the cluster.
         let at = Nanos(self.service.failed_at()?.0.saturating_sub(FAILURE_MARGIN_NS));
-        (self.members.is_none() && at > self.service.control.window()?.from + FAILURE_MARGIN_NS).then_some(at)
+        let keeps_results = self.members.is_none() || self.service.point.has_rolling_restart();
+        (keeps_results && at > self.service.control.window()?.from + FAILURE_MARGIN_NS).then_some(at)
     }
 
     fn end(mut self: Box<Self>) -> Result<ClusterReport, DriveError> {
         self.read_members();
         self.service.control.stop();
-        let clients: Vec<_> = self.clients.drain(..).map(loops::join).collect();
         let mut nodes: Vec<_> = (0..self.faults.len()).map(|id| self.member_report(id)).collect();
-        let elsewhere_cpu_ns = nodes.iter().map(|node| node.usage.cpu_ns).chain(self.driver_cpu_ns()).sum();
-        nodes.extend(clients.into_iter().collect::<Result<Vec<_>, _>>()?);
+        let elsewhere = if self.hosted_clients.is_empty() { nodes.len() } else { self.service.point.nodes() };
+        let (clients, staleness) = self.end_clients()?;
+        nodes.extend(clients);
+        let elsewhere_cpu_ns =
+            nodes[..elsewhere].iter().map(|node| node.usage.cpu_ns).chain(self.driver_ns().map(|it| it[0])).sum();
         let hosts = self.members.as_mut().map_or(Ok(None), |members| members.hosts_report(&self.service.point, &nodes));
         let hosts = hosts.map_err(|error| self.failed(error))?;
         (0..self.faults.len()).for_each(|id| self.end_sync_delay(id));
         let mut history = std::mem::take(&mut *self.service.history.lock());
-        let report = self.report();
-        let report = SystemReport { staleness: self.staleness.end(), ..report };
+        // Each operation may have begun and ended this much outside of its recorded times.
+        let clock_error_ns = hosts.as_ref().map_or(0, |hosts| hosts.client_clock_error_ns);
+        for operation in &mut history {
+            operation.sent_ns = operation.sent_ns.saturating_sub(clock_error_ns);
+            operation.answered_ns = operation.answered_ns.map(|ns| ns + clock_error_ns);
+        }
+        let report = SystemReport { staleness, ..self.report() };
         let (mut read_back, read_error) =
             match self.service.failure().map_or_else(|| self.check_still_serving(), |_| Ok(())) {
                 Ok(()) if self.is_checked => self.read_back(&mut history),
@@ -491,6 +441,7 @@ impl Cluster for SystemCluster {
             };
         let watchers = self.watchers.end(&self.service, &history);
         if read_back.reads.is_some()
+            && self.service.failure().is_none()
             && let Err(error) = self.check_recovery(&mut history, &mut read_back)
         {
             read_back.gap = Some(self.with_logs(error).to_string().replace("\n  ", "; "));
@@ -521,7 +472,7 @@ impl Cluster for SystemCluster {
 impl Drop for SystemCluster {
     fn drop(&mut self) {
         self.service.control.stop();
-        self.clients.drain(..).for_each(|client| drop(loops::join(client)));
+        drop(self.clients.join());
         self.staleness.end();
         // The caller has an error already.
         let _ = self.watchers.end(&self.service, &[]);

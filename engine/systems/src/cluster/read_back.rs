@@ -16,6 +16,7 @@ use super::upkeep::{MAX_FOLLOWER_LAG, Upkeep};
 use super::{PAUSE, SystemCluster, look};
 use crate::adapter::{SystemReply, SystemRequest};
 use crate::described::description::Description;
+use quorumbench_protocols::NodeId;
 
 impl SystemCluster {
     /// Reads the written keys. A cluster that cannot be read at all also gives an error.
@@ -34,7 +35,7 @@ impl SystemCluster {
     /// Ends all faults that keep a majority from serving.
     fn end_faults(&mut self) -> io::Result<()> {
         for id in 0..self.faults.len() {
-            if self.faults[id].is_off {
+            if self.faults[id].is_off || self.stopping.contains(NodeId(id as u32)) {
                 self.kill_member(id);
             }
             self.set_paused(id, false);

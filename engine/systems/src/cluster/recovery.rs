@@ -11,6 +11,8 @@ pub(super) struct Recovery {
     pub(super) fault_at: Option<Nanos>,
     /// True while packets are lost or delayed, which can cause errors at any time.
     pub(super) has_link_fault: bool,
+    /// True while a member is stopping, which can too.
+    pub(super) is_stopping: bool,
     /// The first fault after which no command has succeeded yet.
     pub(super) down_since: Option<Nanos>,
     recovered_at: Nanos,
@@ -44,6 +46,7 @@ impl Recovery {
     pub(super) fn explains(&self, sent_at: Nanos, changed_at: Nanos, calm_ns: u64) -> bool {
         self.fault_at.is_some()
             && (self.has_link_fault
+                || self.is_stopping
                 || self.down_since.is_some()
                 || sent_at < self.recovered_at.max(changed_at) + calm_ns)
     }

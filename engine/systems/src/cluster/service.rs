@@ -38,6 +38,12 @@ pub(super) struct Service {
     /// True for a running cluster. The point would search its settings for that, which is too slow for each command.
     pub(super) is_attached: bool,
     pub(super) info: SystemInfo,
+    /// True if the run has chosen the size of the pool.
+    pub(super) has_auto_pool: bool,
+    /// The clients of this process, in the order of their drivers.
+    pub(super) clients: Vec<NodeId>,
+    /// For each client, the members that a partition between hosts keeps from it, as bits.
+    pub(super) unreachable: Vec<AtomicU64>,
     pub(super) settings: SystemSettings,
     pub(super) addresses: Vec<MemberAddress>,
     pub(super) layout: KeyLayout,
@@ -101,6 +107,9 @@ impl Service {
             point: point.clone(),
             is_attached: point.is_attached(),
             info,
+            has_auto_pool: point.auto_connections().is_some(),
+            clients: (point.replica_nodes()..point.nodes()).map(|node| NodeId(node as u32)).collect(),
+            unreachable: (0..point.load.clients).map(|_| AtomicU64::new(0)).collect(),
             settings: SystemSettings { absent_key: layout.path(UNWRITTEN_KEY), ..SystemSettings::of(point) },
             board: Mutex::new(StatusBoard::new(addresses.len(), point.is_attached())),
             addresses,
@@ -179,7 +188,7 @@ impl Service {
         let key = self.info.facts.connections_key?;
         let mut connections = most_connections(self.settings.own.count(key).ok()?).max(self.point.load.clients);
         // A pool that the run chooses leaves a quarter of a member's limit to replication and to the run's own requests.
-        if self.point.auto_connections().is_some()
+        if self.has_auto_pool
             && let Some(limit) = self.board.lock().members.iter().filter_map(|it| it.status.max_connections).min()
         {
             connections = connections.min(limit - limit / 4).max(self.point.load.clients);
@@ -224,7 +233,7 @@ impl Service {
     /// driver reaches all members through its own.
     pub(super) fn connect_natively(&self, member: usize, client: NodeId) -> io::Result<MemberConnection> {
         let settings = SystemSettings { is_native: true, ..self.settings_for(member) };
-        let driver = self.settings.drivers.get(client.0 as usize - self.point.replica_nodes());
+        let driver = self.clients.iter().zip(&self.settings.drivers).find(|(id, _)| **id == client).map(|(_, it)| it);
         let driver = driver.map(|&address| MemberAddress::fixed(self.addresses[member].name.clone(), address));
         let address = driver.as_ref().unwrap_or(&self.addresses[member]);
         let connection = MemberConnection::open(address, self.info.adapter.session(&settings))?;
@@ -324,6 +333,10 @@ impl Service {
             hurry.start = now;
             self.hurried.notify_all();
         }
+    }
+
+    pub(super) fn is_hurried(&self) -> bool {
+        Instant::now() < self.hurry.lock().end
     }
 
     /// Returns whether the leader has room to queue further writes for its followers. If that runs short, it asks them more often,

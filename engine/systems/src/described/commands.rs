@@ -16,8 +16,10 @@ use super::description::Description;
 use super::lines::driver_token;
 use super::placeholders::{HERE, MAX_PEER_PORTS, Placeholders, SECRET};
 use super::programs::Programs;
+use crate::adapter::keys::UPGRADE_TO;
 use crate::adapter::secret::PASSWORD;
 use crate::adapter::{ClusterPlan, MemberPlan, SystemSettings, find_program};
+use crate::upgrade::Build;
 
 /// A command with its placeholders replaced.
 struct Words {
@@ -26,24 +28,37 @@ struct Words {
     words: Vec<String>,
 }
 
+/// A file in a member's folder.
+#[derive(PartialEq)]
+struct MemberFile {
+    path: PathBuf,
+    text: String,
+    has_secret: bool,
+}
+
 impl Description {
-    /// Prepares a member's folder, and returns the member's commands.
-    pub(crate) fn member_launch(&self, settings: &SystemSettings, member: &MemberPlan<'_>) -> io::Result<Launch> {
+    /// Prepares a member's folder, and returns the member's commands. `previous` is the build that it had, if that was another.
+    pub(crate) fn member_launch(
+        &self,
+        settings: &SystemSettings,
+        member: &MemberPlan<'_>,
+        previous: Option<(&Self, &SystemSettings)>,
+    ) -> io::Result<Launch> {
         let settings = &SystemSettings { member: member.id, ..settings.clone() };
-        let placeholders = self.placeholders(settings, Some(member.folder));
+        let placeholders = self.member_placeholders(settings, Some(member.folder));
         let user = self.member_user().map_err(io::Error::other)?;
-        // A restart keeps the files, because some servers store their state in them.
-        if member.is_first_start {
+        // A restart keeps the files, because some servers store their state in them. An upgrade replaces only those that it changes.
+        if member.is_first_start || previous.is_some() {
             if self.has_secret {
                 fs::set_permissions(member.folder, fs::Permissions::from_mode(0o700))?;
             }
-            for (path, content) in &self.files {
-                let path = member.folder.join(path);
-                fs::create_dir_all(path.parent().unwrap_or(member.folder))?;
-                fs::write(&path, placeholders.render(content))?;
+            let old_files = previous.map(|(old, settings)| old.files_of(settings, member)).unwrap_or_default();
+            for file in self.files_of(settings, member).iter().filter(|file| !old_files.contains(file)) {
+                fs::create_dir_all(file.path.parent().unwrap_or(member.folder))?;
+                fs::write(&file.path, &file.text)?;
                 // Some servers refuse a password in a file that others could read.
-                if content.placeholders().any(|name| name == SECRET) {
-                    fs::set_permissions(path, fs::Permissions::from_mode(0o600))?;
+                if file.has_secret {
+                    fs::set_permissions(&file.path, fs::Permissions::from_mode(0o600))?;
                 }
             }
             user.map_or(Ok(()), |user| user.give(member.folder))?;
@@ -53,13 +68,66 @@ impl Description {
         Ok(Launch { user, ..launch.map_err(io::Error::other)? })
     }
 
-    /// Returns a command of `setup`, which has the placeholders and the environment of the first member, but its own folder.
-    pub(crate) fn setup_launch(&self, settings: &SystemSettings, index: usize, folder: &Path) -> io::Result<Launch> {
+    fn files_of(&self, settings: &SystemSettings, member: &MemberPlan<'_>) -> Vec<MemberFile> {
+        let settings = &SystemSettings { member: member.id, ..settings.clone() };
+        let placeholders = self.member_placeholders(settings, Some(member.folder));
+        let file = |(path, content): &(PathBuf, Template)| MemberFile {
+            path: member.folder.join(path),
+            text: placeholders.render(content),
+            has_secret: content.placeholders().any(|name| name == SECRET),
+        };
+        self.files.iter().map(file).collect()
+    }
+
+    /// Returns the command that begins a member's graceful stop; `None` if the signal alone does.
+    pub(crate) fn stop_launch(
+        &self,
+        settings: &SystemSettings,
+        member: usize,
+        folder: &Path,
+    ) -> io::Result<Option<Launch>> {
+        let Some(stop) = &self.stop else { return Ok(None) };
+        let settings = &SystemSettings { member, ..settings.clone() };
+        let placeholders = self.member_placeholders(settings, Some(folder));
+        let launch = self.launch(&placeholders, &[Words::of("stop", stop, &placeholders)], None);
+        let user = self.member_user().map_err(io::Error::other)?;
+        Ok(Some(Launch { user, ..launch.map_err(io::Error::other)? }))
+    }
+
+    /// Returns a command of `setup`, or all those of `upgrade` for no index. They have the placeholders and the environment of the first
+    /// member, but their own folder.
+    pub(crate) fn setup_launch(
+        &self,
+        settings: &SystemSettings,
+        index: Option<usize>,
+        folder: &Path,
+    ) -> io::Result<Launch> {
         self.write_bundled_files(folder)?;
         let settings = &SystemSettings { member: settings.first_leader, ..settings.clone() };
-        let placeholders = self.placeholders(settings, Some(folder));
-        let command = Words::of("setup", &self.setup[index], &placeholders);
-        self.launch(&placeholders, &[command], None).map_err(io::Error::other)
+        let placeholders = self.member_placeholders(settings, Some(folder));
+        let (key, commands) =
+            index.map_or(("upgrade", &self.upgrade[..]), |index| ("setup", &self.setup[index..=index]));
+        let commands: Vec<Words> = commands.iter().map(|command| Words::of(key, command, &placeholders)).collect();
+        self.launch(&placeholders, &commands, None).map_err(io::Error::other)
+    }
+
+    /// Returns a text that changes with everything that a restarted member of a point gets.
+    pub(crate) fn restart_text(&self, point: &Point) -> String {
+        let settings = sample_settings(point);
+        let placeholders = self.member_placeholders(&settings, Some(Path::new(SAMPLE_FOLDER)));
+        let commands = self.sidecar.iter().chain(&self.upgrade).flatten();
+        let contents = self.variables.iter().map(|(_, value)| value).chain(self.files.iter().map(|(_, text)| text));
+        let others = commands.chain(contents).chain(&self.image).map(|template| placeholders.render(template));
+        let start = self.member_commands(&placeholders, false).into_iter().flat_map(|command| command.words);
+        start.chain(others).collect::<Vec<_>>().join("\n")
+    }
+
+    /// Reads what the members need of their image, which would otherwise delay the first start of one.
+    pub(crate) fn prepare_image(&self, settings: &SystemSettings) -> Result<(), String> {
+        let image = Programs::of_members(self, &self.placeholders(settings, None))?.image;
+        let user = self.member_user()?.unwrap_or_else(User::current);
+        image.iter().for_each(|image| drop(image.passwd_with(user)));
+        Ok(())
     }
 
     /// Returns the command of the driver of a client, for keys that begin with `key_prefix`.
@@ -91,8 +159,9 @@ impl Description {
         let first = settings.first_leader;
         let find = |member, is_first_start| {
             let settings = with_sample_addresses(SystemSettings { member, ..settings.clone() }, first + 2);
-            let placeholders = self.placeholders(&settings, Some(Path::new(SAMPLE_FOLDER)));
-            let commands = self.member_commands(&placeholders, is_first_start);
+            let placeholders = self.member_placeholders(&settings, Some(Path::new(SAMPLE_FOLDER)));
+            let mut commands = self.member_commands(&placeholders, is_first_start);
+            commands.splice(..0, self.stop.iter().map(|stop| Words::of("stop", stop, &placeholders)));
             self.launch(&placeholders, &commands, self.sidecar_command(&placeholders).as_ref())
         };
         let launch = find(first, true)?;
@@ -106,8 +175,10 @@ impl Description {
         let settings = sample_settings(point);
         let placeholders = self.placeholders(&settings, Some(Path::new(SAMPLE_FOLDER)));
         if !point.is_attached() {
-            for command in &self.setup {
-                self.launch(&placeholders, &[Words::of("setup", command, &placeholders)], None)?;
+            let upgrade =
+                self.upgrade.iter().filter(|_| point.system_text(UPGRADE_TO).is_some()).map(|it| ("upgrade", it));
+            for (key, command) in self.setup.iter().map(|it| ("setup", it)).chain(upgrade) {
+                self.launch(&placeholders, &[Words::of(key, command, &placeholders)], None)?;
             }
         }
         let Some(Words { key, words }) = self.driver_command(placeholders, 0) else { return Ok(()) };
@@ -141,12 +212,13 @@ impl Description {
         let mut lines = Vec::new();
         for member in 0..settings.cluster.len() {
             let settings = SystemSettings { member, ..settings.clone() };
-            let placeholders = self.placeholders(&settings, folder);
+            let placeholders = self.member_placeholders(&settings, folder);
             let commands = self.member_commands(&placeholders, true);
             lines.extend(commands.iter().map(|command| command.line(&format!("member {member}"))));
             lines.extend(self.sidecar_command(&placeholders).map(|it| it.line(&format!("sidecar of member {member}"))));
         }
-        let placeholders = self.placeholders(settings, folder);
+        let placeholders = self.member_placeholders(settings, folder);
+        lines.extend(self.stop.iter().map(|stop| Words::of("stop", stop, &placeholders).line("stop of member 0")));
         lines.extend(self.image.iter().map(|image| format!("image: {}", shell_word(&placeholders.render(image)))));
         lines.extend(self.user.iter().map(|user| format!("user, if the run is root's: {}", shell_word(user))));
         lines.extend(self.variables.iter().map(|(name, _)| format!("environment of member 0: {name}=...")));
@@ -155,8 +227,9 @@ impl Description {
             lines.extend(placeholders.render(content).lines().map(|line| format!("  {line}")));
         }
         let of_first = SystemSettings { member: settings.first_leader, ..settings.clone() };
-        for command in &self.setup {
-            lines.push(Words::of("setup", command, &self.placeholders(&of_first, folder)).line("setup"));
+        for (key, commands) in [("setup", &self.setup), ("upgrade", &self.upgrade)] {
+            let placeholders = self.member_placeholders(&of_first, folder);
+            lines.extend(commands.iter().map(|command| Words::of(key, command, &placeholders).line(key)));
         }
         lines
     }
@@ -216,7 +289,7 @@ impl Description {
             before,
             sidecar: sidecar.map(locate).transpose()?,
             variables,
-            read_only_folder: self.members_read_here().then(|| placeholders.here.into()),
+            read_only_folder: self.members_read_here().then(|| self.here(placeholders.folder).into()),
             image: programs.image,
             ..Launch::default()
         })
@@ -224,8 +297,16 @@ impl Description {
 
     /// Returns whether a member or the setup uses a file beside the description.
     fn members_read_here(&self) -> bool {
-        let commands =
-            || [&self.start].into_iter().chain(&self.first).chain(&self.join).chain(&self.sidecar).chain(&self.setup);
+        let commands = || {
+            [&self.start]
+                .into_iter()
+                .chain(&self.first)
+                .chain(&self.join)
+                .chain(&self.sidecar)
+                .chain(&self.setup)
+                .chain(&self.stop)
+                .chain(&self.upgrade)
+        };
         let contents = self.variables.iter().map(|(_, value)| value).chain(self.files.iter().map(|(_, text)| text));
         commands().any(|command| Programs::is_beside_description(&command[0].to_text()))
             || commands().flatten().chain(contents).any(|template| template.placeholders().any(|name| name == HERE))
@@ -267,7 +348,13 @@ pub fn commands(points: &[Point]) -> Vec<(&'static str, Vec<String>)> {
         if let Some(description) = Description::of(point)
             && all.iter().all(|(other, _)| *other != name)
         {
-            all.push((name, description.sample_commands(point)));
+            let mut lines = description.sample_commands(point);
+            if let Ok(Some(Build { point, description: Some(new), .. })) = Build::upgraded(point) {
+                let changed: Vec<String> =
+                    new.sample_commands(&point).into_iter().filter(|line| !lines.contains(line)).collect();
+                lines.extend(changed.iter().map(|line| format!("after the upgrade, {}", line.trim_start())));
+            }
+            all.push((name, lines));
         }
     }
     all.retain(|(_, commands)| !commands.is_empty());

@@ -6,13 +6,16 @@ use std::process::Command;
 
 use quorumbench_config::spec::parsing::template::Template;
 use quorumbench_config::spec::{DescriptionFacts, DescriptionFile, Durability, Point};
-use quorumbench_protocols::SettingError;
+use quorumbench_machines::process::container::HERE_IN_CONTAINER;
+use quorumbench_protocols::{SettingError, Settings};
+use rustix::process::Signal;
 
+use super::constraint;
 use super::database::{Database, MemberLogin};
 use super::http::HttpSession;
 use super::http::api::HttpApi;
 use super::lines::{LinesSession, driver_token};
-use super::placeholders::{MemberList, Placeholders};
+use super::placeholders::{MemberList, Placeholders, setting_text};
 use crate::adapter::{MemberPlan, System, SystemSession, SystemSettings};
 use crate::info::SystemInfo;
 
@@ -31,6 +34,11 @@ pub struct Description {
     pub(crate) sidecar: Option<Vec<Template>>,
     /// Commands that are repeated until they succeed, once all members have started.
     pub(crate) setup: Vec<Vec<Template>>,
+    /// Commands that prepare the running cluster for this build, before an upgrade or a rollback.
+    pub(crate) upgrade: Vec<Vec<Template>>,
+    /// The command that begins a graceful stop, and the signal that follows it.
+    pub(crate) stop: Option<Vec<Template>>,
+    pub(crate) stop_signal: Signal,
     /// The command of a process beside each client, which serves `lines` for all members.
     pub(crate) driver: Option<Vec<Template>>,
     /// True if the driver sends no password in plain text, unless `{plaintext_password}` allows that.
@@ -110,6 +118,14 @@ impl Description {
         }
     }
 
+    /// Returns a condition that some settings do not meet, and words that say so.
+    pub(crate) fn broken_constraint(&self, settings: &Settings) -> Option<(&Template, String)> {
+        let value_of = |name: &str| setting_text(settings, name);
+        let broken = self.constraints.iter().find(|it| constraint::holds(it, &value_of) != Some(true))?;
+        let [rule, values] = [broken.fill(&|name| Some(name.into())), broken.fill(&value_of)].map(|it| it.to_text());
+        Some((broken, format!("breaks the rule {rule}, with {values}")))
+    }
+
     pub fn http(&self) -> Option<&HttpApi> {
         if let Wire::Http(api) = &self.wire { Some(api) } else { None }
     }
@@ -165,10 +181,32 @@ impl Description {
         settings: &'a SystemSettings,
         folder: Option<&'a Path>,
     ) -> Placeholders<'a> {
-        // A bundled description has no folder, so each process gets its files in its own.
-        let here = if self.file.bundled().is_some() { folder } else { self.file.path.parent() };
-        let here = here.unwrap_or(Path::new("/"));
-        Placeholders { settings, lists: &self.lists, here, folder, driver: None, own: &self.settings }
+        Placeholders {
+            settings,
+            lists: &self.lists,
+            here: self.here(folder),
+            folder,
+            driver: None,
+            own: &self.settings,
+        }
+    }
+
+    /// Returns the placeholders of the commands that run in the members' image, if they have one.
+    pub(super) fn member_placeholders<'a>(
+        &'a self,
+        settings: &'a SystemSettings,
+        folder: Option<&'a Path>,
+    ) -> Placeholders<'a> {
+        let placeholders = self.placeholders(settings, folder);
+        Placeholders {
+            here: if self.image.is_some() { Path::new(HERE_IN_CONTAINER) } else { placeholders.here },
+            ..placeholders
+        }
+    }
+
+    /// Returns the description's folder. A bundled one has none, so each process gets its files in its own `folder`.
+    pub(super) fn here<'a>(&'a self, folder: Option<&'a Path>) -> &'a Path {
+        if self.file.bundled().is_some() { folder } else { self.file.path.parent() }.unwrap_or(Path::new("/"))
     }
 }
 

@@ -36,7 +36,6 @@ use crate::described::commands::sample_settings;
 use crate::described::database::{Database, POOL};
 use crate::described::description::{CONNECTIONS, Description};
 use crate::described::encoding::MIN_UNIQUE_VALUE_BYTES;
-use crate::described::placeholders::setting_text;
 use crate::described::programs::Programs;
 use crate::info::SystemInfo;
 
@@ -46,7 +45,7 @@ pub static FAMILY: Family = Family {
     preflight: |point| Description::of(point).map_or(Ok(()), |description| description.find_client_programs(point)),
     configs: &[(
         "your own system",
-        configs!("system-curve" "system-failover" "system-faults" "system-gate" "system-drill"),
+        configs!("system-curve" "system-failover" "system-faults" "system-upgrade" "system-gate" "system-drill"),
     )],
     parts: &[results::PART],
     warning_kinds: warnings::WARNING_KINDS,
@@ -177,17 +176,11 @@ fn conflict(point: &Point) -> Option<Conflict> {
             return refused(own_key(&error.name)?, why, help);
         }
     }
-    let value_of = |name: &str| setting_text(&point.settings, name);
-    if let Some(broken) = description.constraints.iter().find(|it| constraint::holds(it, &value_of) != Some(true)) {
+    if let Some((broken, why)) = description.broken_constraint(&point.settings) {
         let changed = point.changed_settings();
         let names = || broken.placeholders();
         let name = names().find(|name| changed.iter().any(|(other, _)| other == name)).or_else(|| names().next())?;
-        let [rule, values] = [broken.fill(&|name| Some(name.into())), broken.fill(&value_of)].map(|it| it.to_text());
-        return refused(
-            own_key(name)?,
-            &format!("breaks the rule {rule}, with {values}"),
-            "change these settings until it holds",
-        );
+        return refused(own_key(name)?, &why, "change these settings until it holds");
     }
     if point.reads.mode == ReadsMode::Stale && description.http().is_some_and(|api| api.stale_get.is_none()) {
         return refused(&MODE, "is \"stale\", but the description has no such read", "add `http.stale_get` to it");

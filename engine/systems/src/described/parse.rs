@@ -9,6 +9,7 @@ use quorumbench_config::spec::parsing::template::Template;
 use quorumbench_config::spec::{DescriptionFile, Durability, Kind, Source, SpecError, kind_of};
 use quorumbench_config::spec::{check_name, check_protocol_name};
 use quorumbench_config::text::folded;
+use rustix::process::Signal;
 
 use super::database::{Database, POOL};
 use super::reader::{Entry, Table, parse_toml};
@@ -21,9 +22,10 @@ use crate::info::SystemInfo;
 use crate::{etcd, zookeeper};
 
 #[rustfmt::skip]
-const KEYS: [&str; 23] = [
+const KEYS: [&str; 26] = [
     "name", "start", "first", "join", "sidecar", "setup", "driver", "user", "image", "path", "needs", "durability", "wire",
     "settings", "lists", "files", "env", "overrides", "http", "challenge_response", "constraints", "client_user", "leaderless",
+    "stop", "stop_signal", "upgrade",
 ];
 
 /// Returns a description, and the built-in system whose wire protocol it has.
@@ -41,6 +43,8 @@ pub(crate) fn parse(file: &DescriptionFile) -> Result<(Description, Option<Proto
     let join = commands(table.get("join"), &mut scope)?;
     let setup = commands(table.get("setup"), &mut scope)?;
     let sidecar = table.get("sidecar").map(|entry| command(entry, &mut scope, Place::Member)).transpose()?;
+    let upgrade = commands(table.get("upgrade"), &mut scope)?;
+    let stop = table.get("stop").map(|entry| command(entry, &mut scope, Place::Member)).transpose()?;
     let image = table.get("image").map(|entry| image(entry, &mut scope)).transpose()?;
     let needs = table.entries_of("needs")?.iter().map(|entry| need(entry, &mut scope)).collect::<Result<_, _>>()?;
     let driver = table.get("driver").map(|entry| command(entry, &mut scope, Place::Driver)).transpose()?;
@@ -81,6 +85,9 @@ pub(crate) fn parse(file: &DescriptionFile) -> Result<(Description, Option<Proto
         join,
         sidecar,
         setup,
+        upgrade,
+        stop,
+        stop_signal: table.get("stop_signal").map_or(Ok(Signal::TERM), stop_signal)?,
         driver,
         has_challenge_response: challenge_response(&table)?,
         user: table.get("user").map(user).transpose()?,
@@ -209,9 +216,22 @@ fn start(table: &Table<'_>, scope: &mut Scope) -> Result<Vec<Template>, SpecErro
         let help = "add `start`; the user to authenticate as is set with --set NAME.user=USER";
         return Err(user.name_error("is the user of members that the run starts", help));
     }
-    if ["first", "join", "sidecar", "setup", "image", "files", "env", "client_user", "constraints"]
-        .iter()
-        .any(|key| table.get(key).is_some())
+    if [
+        "first",
+        "join",
+        "sidecar",
+        "setup",
+        "image",
+        "files",
+        "env",
+        "client_user",
+        "constraints",
+        "stop",
+        "stop_signal",
+        "upgrade",
+    ]
+    .iter()
+    .any(|key| table.get(key).is_some())
     {
         table.required("start", "[\"./server\", \"--listen={client}\"]")?;
     }
@@ -258,6 +278,18 @@ fn image(entry: &Entry<'_>, scope: &mut Scope) -> Result<Template, SpecError> {
         return Err(entry.error("must be the name of an image", "write it as in \"postgres:18\""));
     }
     scope.template(entry, name, Place::Cluster)
+}
+
+fn stop_signal(entry: &Entry<'_>) -> Result<Signal, SpecError> {
+    match folded(entry.text()?).trim_start_matches("sig") {
+        "term" => Ok(Signal::TERM),
+        "int" => Ok(Signal::INT),
+        "quit" => Ok(Signal::QUIT),
+        "hup" => Ok(Signal::HUP),
+        "usr1" => Ok(Signal::USR1),
+        "usr2" => Ok(Signal::USR2),
+        _ => Err(entry.error("must be SIGTERM, SIGINT, SIGQUIT, SIGHUP, SIGUSR1 or SIGUSR2", "choose one")),
+    }
 }
 
 fn user(entry: &Entry<'_>) -> Result<String, SpecError> {

@@ -11,7 +11,7 @@ use parking_lot::Mutex;
 use quorumbench_config::sorting::SharedSort;
 use quorumbench_config::text::terminal::visible;
 use quorumbench_machines::host::{at_home, random_name};
-use quorumbench_machines::process::container::{ENGINES, Image};
+use quorumbench_machines::process::container::{ENGINES, HERE_IN_CONTAINER, Image};
 use quorumbench_machines::process::foreign::{Launch, Sweeper};
 
 use super::description::{Description, Need};
@@ -39,7 +39,7 @@ impl<'a> Programs<'a> {
             image(&name).map_err(|why| format!("{file}: the image {} cannot run: {why}", visible(&name)))
         };
         let image = description.image.as_ref().map(|name| find(placeholders.render(name))).transpose()?;
-        Ok(Self { description, here: placeholders.here, image })
+        Ok(Self { description, here: description.here(placeholders.folder), image })
     }
 
     pub(super) fn is_beside_description(program: &str) -> bool {
@@ -53,10 +53,11 @@ impl<'a> Programs<'a> {
             program.into()
         } else if program.contains('/') {
             let path: PathBuf = self.here.join(at_home(Path::new(program))).components().collect();
-            find_program(&path).ok_or_else(|| {
+            let found = find_program(&path).ok_or_else(|| {
                 let path = path.display();
                 format!("{file}: the program {path} of `{key}` is not an executable; build it, or correct its path")
-            })?
+            })?;
+            if self.image.is_some() { Path::new(HERE_IN_CONTAINER).join(program) } else { found }
         } else {
             find_program_in(&self.search_path(), Path::new(program)).ok_or_else(|| {
                 let remedy = if program.contains(' ') {

@@ -106,7 +106,7 @@ fn members_join_the_first_one_and_restart_with_start() {
             folder: folder.path(),
             is_first_start,
         };
-        description.member_launch(&settings, &plan).expect("a command")
+        description.member_launch(&settings, &plan, None).expect("a command")
     };
     let arguments = |id, is_first_start| command(id, is_first_start).command.split_off(1);
     assert_eq!(arguments(0, true), ["1/3", "127.0.0.1:7000", "1000", "fsync", "/descriptions"]);

@@ -1,4 +1,4 @@
-//! Members of etcd on hosts with networks of their own, and their clients on the machine of the run.
+//! Members of etcd on hosts with networks of their own, and their clients on another host or on the machine of the run.
 
 use serde_json::json;
 
@@ -63,10 +63,42 @@ fn members_listen_only_on_their_ports_and_end_however_the_run_ends() {
 
 #[test]
 #[ignore = "long"]
+fn clients_on_a_host_of_their_own_see_a_partition_and_a_rolling_restart() {
+    let faults = "faults = [{ case = 'a', at = '1s', kind = 'isolate', for = '4s' }, { case = 'b', at = '1s', kind = 'rolling-restart' }]";
+    let script = format!("echo \"{faults}\" >>x.toml; $RUN,n4 >&2; await clean; cat results/*/points.jsonl");
+    let Some(said) = lab(&script) else { return };
+    let lines: Vec<_> = said.out.lines().map(whole).collect();
+    assert!(said.code == Some(0) && lines.len() == 2, "{said:?}");
+    for line in &lines {
+        assert!(line["hosts"]["clients"] == json!(["n4"]) && line["system"]["check"]["lost_writes"] == 0, "{line}");
+    }
+    assert!(number(&lines[0], "/faults/0/leader_ns") < 4e9 && number(&lines[1], "/faults/2/stop/back_after_ns") > 0.0);
+}
+
+#[test]
+#[ignore = "long"]
+fn a_partition_drops_only_the_runs_ports_and_ends_with_its_killed_agents() {
+    let script = "echo \"faults = [{ at = '1s', kind = 'isolate', for = '5m' }]\" >>x.toml
+        $RUN,n4 --set base_port=7100 --set until_answered=0 --set run.duration=10m 2>err & run=$!
+        rules() { for n in n1 n2 n3 n4; do on $n nft list ruleset; done; }
+        is_cut() { rules | grep -q drop; }
+        await is_cut
+        rules | grep drop | grep -vc 'port 710[0-8] drop' || true
+        kill -STOP $run
+        for n in n1 n2 n3 n4; do on $n pkill -STOP quorumbench; on $n pkill -KILL quorumbench; done
+        kill -KILL $run
+        is_open() { [ -z \"$(rules)\" ]; }
+        await is_open
+        for n in n1 n2 n3; do await eval \"! on $n pgrep -x etcd\"; done; echo gone";
+    let Some(said) = lab(script) else { return };
+    assert_eq!(said.out, "0\ngone\n", "{said:?}");
+}
+
+#[test]
+#[ignore = "long"]
 fn a_member_that_this_machine_cannot_reach_is_named_before_the_run() {
     let script = "ip rule add dport 7103 prohibit; $RUN --set base_port=7100";
     let Some(said) = lab(script) else { return };
-    let remedy =
-        "the clients of etcd run here, so run quorumbench in the hosts' network, or there, open TCP ports 7100 to 7108";
+    let remedy = "it talks to the members of etcd, so run quorumbench in the hosts' network, or there, open TCP ports 7100 to 7108";
     fails(&said, 1, &["this machine cannot reach member 1 on n2 (10.77.0.2:7103)", remedy]);
 }

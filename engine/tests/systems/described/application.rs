@@ -52,6 +52,12 @@ impl Flawed {
         self.line["effects"].as_array().expect("a list").iter().filter_map(|it| count(&it["disturbance"])).sum()
     }
 
+    /// Checks that some counts are exactly the store's refusals.
+    #[track_caller]
+    fn assert_refusals(&self, counts: &[f64]) {
+        assert_eq!(counts, vec![self.refusals(); counts.len()], "{}", self.line);
+    }
+
     #[track_caller]
     fn assert_down(&self) {
         let down_ns = number(&self.line, "/longest_wait/length_ns");
@@ -64,8 +70,8 @@ fn an_outage_of_some_keys_is_downtime_and_each_refusal_is_an_error_although_all_
     let drill = Flawed::drill(Flaw::LacksShard, &["--slo", "errors<=0"], 4);
     let Flawed { said, line, .. } = &drill;
     drill.assert_down();
-    assert_eq!([number(line, "/failed_attempts"), number(line, "/errors")], [drill.refusals(), 0.0], "{line}");
-    assert_eq!(drill.sum(|it| it["errors"][0]["count"].as_f64()), drill.refusals(), "{line}");
+    drill.assert_refusals(&[number(line, "/failed_attempts"), drill.sum(|it| it["errors"][0]["count"].as_f64())]);
+    assert_eq!(line["errors"], 0, "{line}");
     assert!(said.out.contains("307") && line["phases"]["before"]["failed_attempts"] == 0, "{said:?}");
     // Probes are no more frequent than commands, and each command with an error allows at most one further retry to fail.
     let commands = number(line, "/offered_per_s") * number(line, "/longest_wait/length_ns") / 1e9;
@@ -77,14 +83,14 @@ fn without_retries_each_refusal_fails_its_command() {
     let options = ["--set", "resend=off", "--slo", "before.failed-commands<=0,after.errors<=0"];
     let drill = Flawed::drill(Flaw::LacksShard, &options, 0);
     drill.assert_down();
-    assert_eq!([number(&drill.line, "/errors"), drill.sum(|it| it["failed_commands"].as_f64())], [drill.refusals(); 2]);
+    drill.assert_refusals(&[number(&drill.line, "/errors"), drill.sum(|it| it["failed_commands"].as_f64())]);
 }
 
 #[test]
 fn a_passing_refusal_of_the_credentials_is_downtime_and_does_not_end_the_drill() {
     let drill = Flawed::drill(Flaw::DeniesWrites, &["--slo", "failed-commands<=0"], 0);
     drill.assert_down();
-    assert_eq!(number(&drill.line, "/failed_attempts"), drill.refusals());
+    drill.assert_refusals(&[number(&drill.line, "/failed_attempts")]);
 }
 
 #[test]

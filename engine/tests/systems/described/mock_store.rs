@@ -62,6 +62,12 @@ fn main() -> io::Result<()> {
             }
         });
     }
+    if has("new-format") && fs::exists("started")? {
+        return Err(io::Error::other("cannot read the log of version 1"));
+    }
+    if has("drops-old-entries") {
+        File::create(shared("mixed"))?;
+    }
     let alive = has("amnesia").then(forget_if_alone).transpose()?;
     if wire != "driver" {
         if fs::exists("started")? {
@@ -286,8 +292,9 @@ fn put(key: &str, value: &str) -> Option<String> {
     if has("lossy") && is_third_key {
         return Some("ok".into());
     }
-    // Followers without a vote get nothing.
-    if !lacks_voters {
+    // Followers without a vote get nothing, and some new builds drop what an old leader sends.
+    let is_dropped = !has("drops-old-entries") && fs::exists(shared("mixed")).is_ok_and(|is_mixed| is_mixed);
+    if !lacks_voters && !is_dropped {
         append(&shared("log"), &format!("{key} {value}\n"));
     }
     let old = state.values.insert(key.into(), if has("wrong-value") { "other" } else { value }.into());

@@ -10,6 +10,7 @@ use super::caveats::{Basis, Caveat, Inequality, UnlimitedResource};
 use super::disturbances::WorstRepetition;
 use super::drill::Drill;
 use super::findings::{Findings, IGNORE_BUSY, Knee, Miss, Problem, Saturation, Slo, SloRate, Unfinished, Value};
+use super::steps::RollingRestart;
 use crate::defaults::QUINNS_BBR;
 use crate::limits::{Cause, SATURATING};
 use crate::lines::{Entry, Line, Role};
@@ -51,6 +52,7 @@ pub(super) fn lines(findings: &Findings) -> Vec<Line> {
         Line::new("Sustained", findings.knee.iter().map(|it| Entry::main(knee(it)))),
         Line { is_detail: is_decided, ..Line::new("What matters", effects::axes(findings)) },
     ]);
+    lines.extend(findings.rolling_restart.iter().map(RollingRestart::line));
     lines.extend(values::lines(findings));
     lines.push(Line::new(label_of_others, others));
     let bottleneck =

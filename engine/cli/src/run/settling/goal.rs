@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use quorumbench_config::spec::keys::OUTSTANDING;
 use quorumbench_config::spec::metrics::Metric;
-use quorumbench_config::spec::{Point, Spec};
+use quorumbench_config::spec::{Fault, FaultKind, Point, Spec};
 use quorumbench_harness::results::Bounds;
 use quorumbench_harness::runner::job::Threshold;
 
@@ -20,10 +20,21 @@ pub(in crate::run) struct Goal {
     /// The time for one repetition of one point.
     pub(super) budget: Duration,
     /// The longest time for which a window waits for a cluster to recover.
-    pub(super) max_overtime: Duration,
+    max_overtime: Duration,
 }
 
 impl Goal {
+    /// Returns the longest time for which a point's window waits. A rolling restart has a limit for each step, whatever the budget is.
+    pub(super) fn overtime_of(&self, point: &Point) -> Duration {
+        let of_step = |fault: &Fault| match fault.kind {
+            FaultKind::RollingRestart { grace, wait, .. } => {
+                grace + fault.lasts.unwrap_or_default() + wait + MAX_RETURN_TIME
+            }
+            _ => Duration::ZERO,
+        };
+        point.faults().iter().map(of_step).sum::<Duration>().clamp(self.max_overtime, MAX_OVERTIME)
+    }
+
     /// Returns the goal of a config's points, whose SLO has these limits.
     pub(in crate::run) fn of(spec: &Spec, limits: &[Threshold]) -> Self {
         let rule = spec.settling_rule();
@@ -75,5 +86,7 @@ impl Goal {
 }
 
 const MIN_ROUGH_PRECISION: f64 = 0.15;
+/// The time that a restarted replica has to catch up.
+const MAX_RETURN_TIME: Duration = Duration::from_secs(120);
 /// A window with faults is recorded by the millisecond.
 const MAX_OVERTIME: Duration = Duration::from_secs(3600);

@@ -16,7 +16,9 @@ use crate::spec::keys::{
 };
 use crate::spec::parsing::description_file::DescriptionFacts;
 use crate::spec::parsing::scalar::scalar;
-use crate::spec::settings::names::{Durability, EntryName, Pin, Placement, TCP, TransportName, transport_named};
+use crate::spec::settings::names::{
+    Durability, Emulation, EntryName, Pin, Placement, TCP, TransportName, transport_named,
+};
 use crate::spec::settings::point::Point;
 use crate::spec::settings::protocol::ProtocolName;
 use crate::spec::settings::routing::Routing;
@@ -323,10 +325,19 @@ pub(in crate::spec) fn is_decided(key: &Key, protocol: ProtocolName, settings: &
         settings[keys::position(&PLACEMENT)] == [Value::Choice(Placement::Hosts.name())]
             && endpoint_count(protocol, settings).is_none()
     };
+    // Packets that nothing delays are only forwarded so that a fault can drop them. On hosts, a firewall does that.
+    let only_forwards = || {
+        point_keys().iter().filter(|key| key.section == EMULATION.section).all(|key| {
+            let is_emulation = key.coordinate == EMULATION.coordinate;
+            let usual = if is_emulation { Some(Value::Choice(Emulation::Packets.name())) } else { key.default_value() };
+            settings[keys::position(key)].first() == usual.as_ref() && settings[keys::position(key)].len() == 1
+        })
+    };
     protocol.is_system()
         && !(is_among(&[&PLACEMENT, &BASE_PORT]) && is_on_hosts())
         && (key.section == "transport"
             || is_among(&OWN)
+            || is_among(&[&EMULATION]) && is_on_hosts() && only_forwards()
             || not_passed_on(protocol).any(|(own, _)| is_among(&[own]))
             || is_among(&OWNERS) && endpoint_count(protocol, settings).is_some())
 }

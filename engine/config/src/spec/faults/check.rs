@@ -6,8 +6,8 @@ use quorumbench_node::settings::units::duration_text;
 
 use super::axes::{Scenario, scenarios};
 use super::setting::{
-    AT, CASE, EVERY, EXTRA, FACTOR, FOR, FROM, JOINT, KIND, LEADER, LOSS, ONE_WAY, RAMP, REPLICAS, Setting, TARGET,
-    TIMES, TO, Wrong,
+    AT, BETWEEN, CASE, EVERY, EXTRA, FACTOR, FOR, FROM, GRACE, JOINT, KIND, LEADER, LOSS, ONE_WAY, ORDER, RAMP,
+    REPLICAS, ROLLBACK, Setting, TARGET, TIMES, TO, Wrong,
 };
 use super::{members, network, nodes, shards, systems};
 use crate::fault_kinds::{Fault, FaultEffect, FaultKey, FaultName, Target};
@@ -77,7 +77,11 @@ fn with_faults(draft: &Draft, scenario: &Scenario) -> Result<Draft, Vec<(usize, 
 }
 
 /// Keys that only some kinds take, each with what other kinds lack.
-static OWN_KEYS: [(&Key, FaultKey, &str); 8] = [
+static OWN_KEYS: [(&Key, FaultKey, &str); 12] = [
+    (&GRACE, FaultKey::Grace, "stops no replica gracefully"),
+    (&ORDER, FaultKey::Steps, "has no steps"),
+    (&BETWEEN, FaultKey::Steps, "has no steps"),
+    (&ROLLBACK, FaultKey::Steps, "has no steps"),
     (&JOINT, FaultKey::Joint, "changes no member"),
     (&EXTRA, FaultKey::Extra, "has no such amount"),
     (&FACTOR, FaultKey::Factor, "has no such number"),
@@ -122,6 +126,10 @@ fn by_itself(setting: &Setting<'_>) -> Option<Wrong> {
     let lasts = setting.first().lasts.unwrap_or_default();
     match () {
         () if reconfigures && has(&FOR) => Some((&FOR, with(&FOR, "is never undone").help("leave it out"))),
+        () if info.has_key(FaultKey::Steps) && [&TARGET, &EVERY, &TIMES].into_iter().any(has) => {
+            let key = [&TARGET, &EVERY, &TIMES].into_iter().find(|key| has(key))?;
+            Some((key, with(key, "restarts each replica once").help("leave it out")))
+        }
         () if !info.takes_target() && has(&TARGET) => {
             let help =
                 if info.has_key(FaultKey::Ends) { format!("use {FROM} and {TO}") } else { "leave it out".into() };
@@ -221,6 +229,10 @@ fn at_point(setting: &Setting<'_>, point: &Point, spares: usize) -> Option<Wrong
             let complaint = Complaint::new(format!("{TARGET} of \"{kind}\" has only learners"));
             Some((&TARGET, complaint.help(format!("voters are from 0 to {}", point.voters() - 1))))
         }
+        _ if setting.first().kind.is_rolling() && spares > 0 => {
+            let complaint = Complaint::new(format!("{KIND} \"{kind}\" beside a fault that adds replicas"));
+            Some((&KIND, complaint.help("give each a `case` of its own")))
+        }
         _ if protocol.is_baseline() && kind.info().needs_tolerance() => {
             let complaint =
                 Complaint::new(format!("{}, a baseline, which tolerates no fault", of_protocol(&KIND, kind.name())));
@@ -247,7 +259,7 @@ fn at_point(setting: &Setting<'_>, point: &Point, spares: usize) -> Option<Wrong
         }
         _ if setting.first().returns() && !point.remembers() => {
             let what =
-                if kind == FaultName::Restart { format!("\"{kind}\"") } else { format!("\"{kind}\" with {FOR}") };
+                if setting.value(&FOR).is_none() { format!("\"{kind}\"") } else { format!("\"{kind}\" with {FOR}") };
             let with = format!("{KIND} {what} and {PLACEMENT} \"{}\"", Placement::Processes);
             let complaint = Complaint::new(format!("{with}: it comes back blank without a log, and could vote twice"));
             let help = if point.described().is_some_and(|facts| facts.durability.is_some()) {

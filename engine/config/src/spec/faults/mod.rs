@@ -24,6 +24,14 @@ impl Point {
         &self.faults
     }
 
+    pub fn has_rolling_restart(&self) -> bool {
+        self.faults.iter().any(|fault| fault.kind.is_rolling())
+    }
+
+    pub fn has_partition(&self) -> bool {
+        self.faults.iter().any(|fault| fault.kind.info().is_partition())
+    }
+
     /// Returns the point as a probe measures it: without faults, and for a fixed time.
     #[must_use]
     pub fn without_faults(&self) -> Self {

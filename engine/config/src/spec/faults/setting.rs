@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
-use crate::fault_kinds::{Fault, FaultKey, FaultKind, FaultName, FaultValues, Nodes, Target};
+use crate::fault_kinds::{Fault, FaultKey, FaultKind, FaultName, FaultValues, Nodes, RestartOrder, Target};
 use crate::spec::keys;
-use crate::spec::keys::key::{self, DAY, Key, MINUTE};
+use crate::spec::keys::key::{self, DAY, HOUR, Key, MINUTE};
 use crate::spec::keys::value::{Kind, Value};
 use crate::spec::parsing::error::Complaint;
 use crate::spec::parsing::tables::{List, Row, keys_of_list};
@@ -17,11 +17,19 @@ pub(super) struct Setting<'a> {
 }
 
 impl Setting<'_> {
-    /// Lists the fault once for each time that it occurs.
+    /// Lists the fault once for each time that it occurs, and a rolling restart once for each of its steps.
     pub(super) fn faults(&self) -> impl Iterator<Item = Fault> + use<> {
         let fault = self.first();
         let (every, times) = self.repeats();
-        (0..times).map(move |nth| Fault { at: fault.at + every * nth, ..fault })
+        let replicas = self.point.cluster.replicas as u32;
+        let passes = if self.row.get(&ROLLBACK) == Some(true) { 2 } else { 1 };
+        (0..if fault.kind.is_rolling() { passes * replicas } else { times }).map(move |nth| {
+            let mut fault = Fault { at: fault.at + every * nth, ..fault };
+            if let FaultKind::RollingRestart { is_rollback, .. } = &mut fault.kind {
+                *is_rollback = nth >= replicas;
+            }
+            fault
+        })
     }
 
     pub(super) fn value(&self, key: &Key) -> Option<&Value> {
@@ -38,11 +46,14 @@ impl Setting<'_> {
             self.nodes(&FROM)
         } else if info.takes_target() {
             self.nodes(&TARGET)
+        } else if info.has_key(FaultKey::Steps) {
+            Target::Several(Nodes::Replicas)
         } else {
             Target::Several(Nodes::Clients)
         };
         let lasts_until_served = self.value(&FOR) == Some(&Value::Auto);
         let lasts = if lasts_until_served { Some(MIN_AUTO_LENGTH) } else { self.row.get(&FOR) };
+        let lasts = lasts.or(info.has_key(FaultKey::Steps).then_some(Duration::ZERO));
         Fault { at: self.row.get(&AT).expect("it was checked"), kind: self.kind(), target, lasts, lasts_until_served }
     }
 
@@ -56,6 +67,9 @@ impl Setting<'_> {
             one_way: self.row.get(&ONE_WAY).unwrap_or_default(),
             replicas: self.targeted_voters().or(self.row.get(&REPLICAS)),
             joint: self.row.get(&JOINT).unwrap_or_default(),
+            grace: self.row.get(&GRACE).unwrap_or(USUAL_GRACE),
+            order: self.row.get(&ORDER).unwrap_or(RestartOrder::LeaderLast),
+            wait: self.row.get(&BETWEEN).unwrap_or(USUAL_WAIT),
         })
     }
 
@@ -92,6 +106,9 @@ const END: Kind = Kind::Target(&[LEADER, FOLLOWER, EVERY_REPLICA, CLIENTS, ANY])
 
 /// The least that a fault with `for = "auto"` lasts.
 const MIN_AUTO_LENGTH: Duration = Duration::from_millis(200);
+/// Kubernetes' default.
+const USUAL_GRACE: Duration = Duration::from_secs(30);
+const USUAL_WAIT: Duration = Duration::from_secs(1);
 const MILLISECOND: Duration = Duration::from_millis(1);
 
 keys_of_list! { "faults":
@@ -124,6 +141,14 @@ keys_of_list! { "faults":
          replace (by default one)");
     JOINT = axis("joint", Kind::Switch, "true",
         "change all voters at once, by joint consensus, instead of one at a time");
+    GRACE = axis("grace", key::duration(MILLISECOND, HOUR), "30s",
+        "the time that a stopped replica has to exit, after which it is killed; by default 30s");
+    ORDER = axis("order", Kind::Choice(RestartOrder::CHOICES), "leader-last",
+        "the order of a rolling restart; by default leader-last");
+    BETWEEN = axis("between", key::duration(Duration::ZERO, HOUR), "1s",
+        "the time from the recovery of one replica to the stop of the next; by default 1s");
+    ROLLBACK = axis("rollback", Kind::Switch, "true",
+        "true to restart each replica a second time, with the build that it had before");
     EVERY = axis("every", key::duration(MILLISECOND, DAY), "5s",
         "the interval between repetitions, from start to start");
     TIMES = axis("times", key::count(2, 1000), "3",

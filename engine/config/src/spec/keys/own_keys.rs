@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use quorumbench_protocols::Setting;
 use toml::de::DeValue;
 
 use crate::spec::keys::conditions::WITH_COMMANDS;
@@ -56,14 +57,22 @@ pub fn kind_of(default: &str) -> Option<Kind> {
     kinds.iter().copied().find(|&kind| Value::read(&written, &axis("", kind, "")).is_ok())
 }
 
+/// Parses a value of the type that a default stands for.
+///
+/// # Errors
+/// The values that it may have, in words that complete "must be".
+pub fn parse_setting(default: &'static str, text: &str) -> Result<Setting, String> {
+    let key = own_key("", &OwnSetting::new("", SettingForm::Single, default, ""), true);
+    let written = if key.kind.is_verbatim() { DeValue::String(text.into()) } else { scalar(text) };
+    Value::read(&written, &key).map(|value| value.to_setting()).map_err(|_| key.expects())
+}
+
 fn unquoted(default: &str) -> Option<&str> {
     default.strip_prefix('"')?.strip_suffix('"')
 }
 
 #[cfg(test)]
 mod tests {
-    use quorumbench_protocols::Setting;
-
     use super::*;
 
     #[test]

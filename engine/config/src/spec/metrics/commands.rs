@@ -221,6 +221,10 @@ const FAULTS: &[Metric] = &[
     less("change", "/faults/*/change_ns", Time, "duration of a membership change").rank(1).awaited(is_change),
     less("caught-up", "/faults/*/catch_up_ns", Time, "time until lagging replicas had caught up")
         .rank(1).awaited(left_behind),
+    less("stop-time", "/faults/*/stop/exited_after_ns", Time, "time from a graceful stop until the replica had exited")
+        .rank(2),
+    less("restart-time", "/faults/*/stop/elapsed_ns", Time, "time that a rolling restart took until all replicas had caught up")
+        .rank(0),
     less("catch-up-bytes", "/faults/*/catch_up_bytes", Bytes, "bytes that replicas received to catch up").rank(9),
     less("lag", "/faults/*/lag_slots", Number, "largest lag of the affected replica, in log slots that it has not both applied and stored").rank(5),
     less("lag-grows", "/faults/*/lag_grows", Number, "1 if a replica's lag still grew at the end of its slowdown or the run, otherwise 0")

@@ -30,7 +30,7 @@ macro_rules! system {
 impl BundledSystem {
     /// All of them, in the order of `quorumbench list`.
     pub const ALL: &[Self] = &[
-        system!("postgres", "postgres_setup.py"),
+        system!("postgres", "postgres_setup.py", "postgres_upgrade.py"),
         system!("mongodb", "mongodb_setup.py"),
         system!("valkey", "valkey_setup.py", "lines.py"),
         system!("valkey-cluster", "valkey_setup.py", "lines.py"),

@@ -108,9 +108,9 @@ fn has_more_than_address(endpoint: &str) -> bool {
 
 /// The keys of a running cluster, those of a description, and those of its `[http]`.
 #[rustfmt::skip]
-const LOGIN_KEYS: [&str; 14] = [
+const LOGIN_KEYS: [&str; 16] = [
     "endpoints", "user", "key",
-    "env", "files", "driver", "setup", "needs", "overrides",
+    "env", "files", "driver", "setup", "stop", "upgrade", "needs", "overrides",
     "headers", "put", "get", "delete", "status",
 ];
 const DATABASE_SCHEMES: [&str; 8] =

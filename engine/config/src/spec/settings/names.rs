@@ -10,7 +10,7 @@ pub use quorumbench_transports::quic::Congestion as QuicCongestion;
 pub(crate) use quorumbench_transports::quic::{Cipher, Streams as QuicStreams};
 pub(crate) use quorumbench_transports::shape::Distribution as JitterDistribution;
 
-use crate::fault_kinds::FaultName;
+use crate::fault_kinds::{FaultName, RestartOrder};
 
 /// Lets keys choose the variants of these enums by name.
 #[macro_export]
@@ -22,7 +22,7 @@ macro_rules! choices {
 pub use choices;
 
 choices!(Wait, Cipher, QuicCongestion, QuicStreams, JitterDistribution);
-choices!(MachineName, SnapshotBasis, OnConflict, FaultName);
+choices!(MachineName, SnapshotBasis, OnConflict, FaultName, RestartOrder);
 // Rust's orphan rule keeps these from the families that use them.
 choices!(commit::Decider, commit::Scheme, commit::Termination, commit::Work, nwr::Confirm, swim::Targets);
 choices!(gossip::Acts, gossip::Exchange, gossip::Interest, gossip::Judging, gossip::Pulls, gossip::Stop, gossip::Toss);

@@ -39,8 +39,6 @@ pub struct ProtocolInfo {
     pub differences: Option<&'static str>,
     /// The number of ports of each replica. Clients use the first, and other replicas the rest, if there are more.
     pub ports: usize,
-    /// True if its clients are threads of the conductor, wherever its replicas run.
-    pub has_clients_here: bool,
     /// True if its replicas report their logs: slots, syncs and applied commands.
     pub reports_log: bool,
     /// True if its replicas report their traffic: bytes, copies and system calls.
@@ -110,7 +108,6 @@ impl ProtocolInfo {
             version: None,
             differences: None,
             ports: 1,
-            has_clients_here: false,
             reports_log: true,
             reports_traffic: true,
             uses_transports: true,

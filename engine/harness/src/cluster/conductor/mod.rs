@@ -58,10 +58,13 @@ pub(super) fn conduct(
     let mut is_cut_short = false;
     if pacer.is_some() || point.observes_faults() {
         is_cut_short = conductor.await_early_end(pacer, &mut plan, &mut begun)?;
-    } else if overtime_ns > 0 || faults.iter().any(|fault| fault.lasts_until_served) {
+    } else if overtime_ns > 0 || faults.iter().any(|fault| fault.lasts_until_served || fault.kind.is_rolling()) {
         conductor.await_recovery(planned_end, &mut plan, &mut begun)?;
     }
     conductor.await_end(&mut plan, begun.window)?;
+    if point.has_rolling_restart() {
+        plan.begin_no_more();
+    }
     let (window_closed, machine) = (SystemTime::now(), MachineTimes::read().since(&before));
 
     conductor.drain(&mut plan, begun)?;
@@ -149,12 +152,17 @@ impl Conductor<'_> {
         let decide_at = Nanos(planned_end.0.saturating_sub(4 * self.cluster.lead_ns()));
         let mut watch = RecoveryWatch::new(self.point, begun.window);
         self.wait(Phase::Measuring, &mut |cluster| {
+            if cluster.load_stopped_at().is_some() {
+                plan.begin_no_more();
+                return Ok(None);
+            }
             let now = cluster.now();
             plan.turn(now, cluster)?;
             let is_pending = watch.look(now, plan, cluster.control());
             Ok((now < latest && (is_pending || now < decide_at)).then(|| latest.min(plan.next_at(now))))
         })?;
         let until = planned_end.max(self.cluster.now() + self.cluster.lead_ns());
+        let until = self.cluster.load_stopped_at().unwrap_or(until);
         if until < latest {
             begun.window.until = until;
             begun.give_up_at = until + drain_limit_ns(self.point);
@@ -213,9 +221,9 @@ impl Conductor<'_> {
 /// time, such as faults, must not wait for the next tick.
 type Until<'a> = dyn FnMut(&mut dyn Cluster) -> Result<Option<Nanos>, DriveError> + 'a;
 
-/// Returns whether an interruption or an error has stopped a point on a user's cluster, which keeps its results.
+/// Returns whether an interruption or an error has stopped a point that keeps its results.
 fn is_drill_stopped(point: &Point, interrupted: &AtomicBool, cluster: &dyn Cluster) -> bool {
-    point.observes_faults() && (interrupted.load(Ordering::Relaxed) || cluster.load_stopped_at().is_some())
+    point.observes_faults() && interrupted.load(Ordering::Relaxed) || cluster.load_stopped_at().is_some()
 }
 
 /// Returns how long clients wait for answers after the window: long enough for a resend to be answered, or a recovery.

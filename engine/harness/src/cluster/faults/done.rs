@@ -1,9 +1,11 @@
 //! The record of a fault: whom it hit, when, and how far these replicas fell behind.
 
-use quorumbench_config::spec::{Fault, Nodes, Point, Target};
+use quorumbench_config::spec::{Fault, FaultKind, Nodes, Point, Target};
 use quorumbench_config::text::joined;
 use quorumbench_node::replica::rollback::Rollback;
 use quorumbench_protocols::{Nanos, NodeId, PeerSet};
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
 
 use super::roster::Hit;
 use crate::cluster::reports::orders::{NodeSet, Sides};
@@ -17,6 +19,10 @@ pub struct Done {
     pub(super) began: Option<Nanos>,
     /// Time of the order that ended the fault.
     pub(super) ended: Option<Nanos>,
+    /// The time at which the replicas of a graceful stop had exited, and the worst way in which one did.
+    pub(super) exited: Option<(Nanos, StopOutcome)>,
+    /// The time at which the replica of a rolling restart served again, and had caught up.
+    pub(super) back: Option<Nanos>,
     /// Time that these orders took to reach the nodes.
     pub(super) way_ns: u64,
     /// The last slot delivered to any other replica when the fault ended.
@@ -35,6 +41,48 @@ pub struct Done {
     pub(super) died_since: PeerSet,
     /// Samples of the replica's lag and log from then on, until the next fault.
     pub(super) samples: Vec<Sample>,
+}
+
+/// The end of a graceful stop.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+pub enum StopOutcome {
+    Exited,
+    /// The description's command `stop` failed, and the signal ended the member.
+    CommandFailed,
+    /// The grace period ran out.
+    Killed,
+}
+
+/// A graceful stop. Times count from its start, unless they say otherwise.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct StopReport {
+    pub grace_ns: u64,
+    /// Null if the replica still ran when the point ended.
+    pub outcome: Option<StopOutcome>,
+    pub exited_after_ns: Option<u64>,
+    /// The time until it served again and had caught up; null unless that happened in a rolling restart.
+    pub back_after_ns: Option<u64>,
+    /// The same from the start of the rolling restart, or of its rollback.
+    pub elapsed_ns: Option<u64>,
+    pub is_rollback: bool,
+}
+
+impl StopReport {
+    /// Returns the report of one of a plan's faults; `None` unless that is a stop, and has begun.
+    pub(super) fn of((fault, done): &(Fault, Done), all: &[(Fault, Done)]) -> Option<Self> {
+        let (grace, began) = fault.kind.grace().zip(done.began)?;
+        let of_pass = all.iter().filter(|(other, _)| (other.kind, other.at) == (fault.kind, fault.at));
+        let pass_began = of_pass.filter_map(|(_, done)| done.began).min()?;
+        Some(Self {
+            grace_ns: grace.as_nanos() as u64,
+            outcome: done.exited.map(|(_, outcome)| outcome),
+            exited_after_ns: done.exited.map(|(at, _)| at.saturating_since(began)),
+            back_after_ns: done.back.map(|at| at.saturating_since(began)),
+            elapsed_ns: done.back.map(|at| at.saturating_since(pass_began)),
+            is_rollback: matches!(fault.kind, FaultKind::RollingRestart { is_rollback: true, .. }),
+        })
+    }
 }
 
 /// Lag and log size of the replica hit by a fault, compared with the others.
@@ -56,9 +104,9 @@ pub(super) struct Sample {
 pub(super) const SAMPLE_NS: u64 = 5_000_000;
 
 impl Done {
-    /// Returns the time of the order that ended the fault, or else of the one that started it.
+    /// Returns the time of the order that ended the fault, or else of the exit after a stop, or of the order that started it.
     pub(super) fn last_step(&self) -> Option<Nanos> {
-        self.ended.or(self.began)
+        self.ended.or(self.exited.map(|(at, _)| at)).or(self.began)
     }
 
     pub(super) fn is_in_progress(&self) -> bool {

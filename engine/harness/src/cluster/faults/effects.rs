@@ -127,7 +127,9 @@ impl Evidence<'_> {
         let before = self.events.iter().filter(leads).rfind(|event| event.at_ns < at.cast_signed());
         let after = self.events.iter().filter(leads).find(|event| event.at_ns >= at.cast_signed());
         let is_target = |event: &Event| done.hit.replicas.contains(event.node);
+        // A rolling restart is meant to bring each replica back at once.
         fault.kind.info().keeps_down
+            && !fault.kind.is_rolling()
             && self.point.cluster.protocol.has_leader()
             && restarted < end
             && !outage.lasted

@@ -65,6 +65,7 @@ impl ActiveFaults {
     ) -> Option<EventKind> {
         match order {
             Order::Transfer { to } => replica.transfer(NodeId(to)),
+            Order::HandOver { to } => replica.hand_over(NodeId(to)),
             Order::Split(Sides { replicas, .. }) => {
                 let all = PeerSet::first(PeerSet::CAPACITY);
                 replica.begin_split(now, if replicas.contains(id) { replicas } else { all.minus(replicas) });
@@ -92,7 +93,7 @@ impl ActiveFaults {
                 self.cuts.iter().position(|cut| *cut == links).map(|index| self.cuts.remove(index));
                 self.received = received;
             }
-            Order::Reconfigure(_) => {}
+            Order::HandOver { .. } | Order::Reconfigure(_) => {}
             Order::CatchUp { slot } => self.behind.push(CatchUpTarget { slot, received: self.received }),
         }
         None
@@ -127,6 +128,8 @@ impl ActiveFaults {
             // These have orders of their own, or do not reach a replica.
             FaultKind::Kill
             | FaultKind::Restart
+            | FaultKind::Stop { .. }
+            | FaultKind::RollingRestart { .. }
             | FaultKind::Transfer
             | FaultKind::Split { .. }
             | FaultKind::Reconfigure { .. }

@@ -19,6 +19,7 @@ mod roster;
 pub mod running;
 
 pub(crate) use clients::set_client_fault;
+pub use done::{StopOutcome, StopReport};
 pub use effects::Evidence;
 pub use inject::ActiveFaults;
 pub(crate) use inject::{FaultInjector, Slowdowns};

@@ -48,7 +48,8 @@ pub(crate) fn of(system: &SystemReport, window: Window, timeline: &mut Timeline)
     let mut incidents = signs(system, window, outages, &affected);
     incidents.shared_sort_by_key(|incident| incident.during.start);
     join(&mut incidents, |earlier, later| {
-        let end_ns = if earlier.is_only_slow() && later.is_only_slow() { earlier.during.end } else { earlier.last_sign_ns };
+        let end_ns =
+            if earlier.is_only_slow() && later.is_only_slow() { earlier.during.end } else { earlier.last_sign_ns };
         later.during.start <= end_ns + LATE_NS
     });
     let usual_wait_ns = longest_usual_wait_ns(timeline.times.sum(0..usize::MAX).value_at_quantile(0.5));
@@ -103,7 +104,10 @@ fn join(incidents: &mut Vec<Incident>, are_one: impl Fn(&Incident, &Incident) ->
         let is_joined = are_one(earlier, later);
         if is_joined {
             earlier.during.end = earlier.during.end.max(later.during.end);
-            if later.has_news() || later.has_errors || !later.is_only_slow() && later.downtime_ns() > earlier.downtime_ns() {
+            if later.has_news()
+                || later.has_errors
+                || !later.is_only_slow() && later.downtime_ns() > earlier.downtime_ns()
+            {
                 earlier.last_sign_ns = earlier.last_sign_ns.max(later.last_sign_ns);
             }
             if later.downtime_ns() > earlier.downtime_ns() {
@@ -304,7 +308,8 @@ mod tests {
 
     #[test]
     fn slow_commands_neither_join_two_restarts_nor_move_their_start() {
-        let slow: Vec<_> = (5..100).map(|tenth| (100 * tenth, 100 * tenth + 150)).filter(|it| it.0 % 200 == 0).collect();
+        let slow: Vec<_> =
+            (5..100).map(|tenth| (100 * tenth, 100 * tenth + 150)).filter(|it| it.0 % 200 == 0).collect();
         let found = faults(&cluster(&[(0, 4000), (1, 8000)], &[]), &[(4000, 4200), (8000, 8300)], &slow);
         assert_eq!(found.iter().map(|&(downtime, ..)| downtime).collect::<Vec<_>>(), [MIN_WAIT_NS / MS, 200, 300]);
     }

@@ -77,6 +77,9 @@ impl<'a> Pacer<'a> {
     /// Returns whether the target has reported the last step of a fault, or cannot.
     fn has_taken_effect(&self, fault: &Fault, done: &Done, plan: &FaultPlan, events: &[Event]) -> bool {
         let (Some(node), Some(ordered)) = (done.hit.node, done.last_step()) else { return true };
+        if fault.kind.grace().is_some() && done.ended.is_none() {
+            return true;
+        }
         let name = EventKind::of_fault(fault.kind, done.ended.is_none()).name();
         let ordered_ns = ordered.saturating_since(self.window.from).cast_signed();
         let is_reported = |event: &Event| event.node == node && event.kind.name() == name && event.at_ns >= ordered_ns;

@@ -79,7 +79,9 @@ impl<'a> RecoveryWatch<'a> {
         let is_catching_up = plan.records().any(|(fault, done)| {
             done.began.is_some() && (!has_recovered(fault, done, plan, &events) || is_closing_in(done, self.point, now))
         });
-        self.is_pending = has_open_ended || plan.has_timed_steps() || !is_hopeless && (!is_calm || is_catching_up);
+        let measures_after = plan.after_rolling_restart().is_some_and(|until| now < until);
+        self.is_pending =
+            has_open_ended || measures_after || plan.has_timed_steps() || !is_hopeless && (!is_calm || is_catching_up);
         self.is_pending
     }
 

@@ -3,6 +3,7 @@
 use std::cmp::Reverse;
 use std::mem::discriminant;
 
+use quorumbench_config::fault_kinds::FaultEffect;
 use quorumbench_config::sorting::SharedSort;
 use quorumbench_config::spec::{Fault, FaultKind, Nodes, Point, Target};
 use quorumbench_machines::packets::LinkLoss;
@@ -11,11 +12,14 @@ use quorumbench_node::measure::Window;
 use quorumbench_node::replica::reconfiguration::{Reconfiguration, WantedVoters};
 use quorumbench_protocols::{Nanos, NodeId, PeerSet};
 
-use super::done::{Done, SAMPLE_NS, Sample};
+use super::done::{Done, SAMPLE_NS, StopOutcome};
 use super::roster::{Hit, Roster, both, only};
 use crate::cluster::reports::control::Control;
 use crate::cluster::reports::event::EventKind;
 use crate::cluster::reports::orders::{Links, Order, ReplicaStatus, Sides};
+
+mod sampling;
+mod stops;
 
 /// A cluster that faults can be injected into. Replicas are numbered by their ids.
 pub trait FaultTarget {
@@ -35,6 +39,33 @@ pub trait FaultTarget {
     /// # Errors
     /// An earlier failure of the replica.
     fn kill(&mut self, index: usize) -> Result<(), DriveError>;
+
+    /// Asks a member of a system to stop. [`kill`](Self::kill) follows in any case.
+    ///
+    /// # Errors
+    /// An earlier failure of the member, or its command for stopping cannot start.
+    fn stop(&mut self, _index: usize) -> Result<(), DriveError> {
+        Ok(())
+    }
+
+    /// Returns `None` while that member runs.
+    fn stop_outcome(&mut self, _index: usize) -> Option<StopOutcome> {
+        Some(StopOutcome::Exited)
+    }
+
+    /// Chooses the build with which stopped members restart: that of the upgrade, if there is one, or the original. Returns false
+    /// while the cluster is being prepared for it.
+    ///
+    /// # Errors
+    /// The preparation cannot start.
+    fn choose_build(&mut self, _is_upgrade: bool) -> Result<bool, DriveError> {
+        Ok(true)
+    }
+
+    /// Returns whether a restarted member has said since then that it serves, and the cluster has a leader.
+    fn serves_since(&self, _index: usize, _since: Nanos) -> bool {
+        true
+    }
 
     /// Stops a replica for good, and leaves its connections open.
     fn power_off(&mut self, index: usize);
@@ -70,6 +101,10 @@ pub struct FaultPlan {
     point: Point,
     /// Index and aim of the change of membership in progress.
     change: Option<(usize, WantedVoters)>,
+    stopping: Vec<stops::Stopping>,
+    /// The replicas that a rolling restart has stopped in its present pass, and the index of its last step.
+    restarted: PeerSet,
+    last_step: Option<usize>,
     /// Events of the whole cluster, which no single replica reports.
     pub(crate) events: Vec<(Nanos, EventKind, NodeId)>,
     turned_at: Nanos,
@@ -93,6 +128,9 @@ impl FaultPlan {
             had: vec![0; point.replica_nodes()],
             point: point.clone(),
             change: None,
+            stopping: Vec::new(),
+            restarted: PeerSet::EMPTY,
+            last_step: None,
             events: Vec::new(),
             turned_at: Nanos::ZERO,
             sampled_at: Nanos::ZERO,
@@ -106,7 +144,7 @@ impl FaultPlan {
         // A fault that is due and still listed has found no target.
         let begin = if begin > now { begin } else { now + LOOK_AGAIN_NS };
         let sample = if self.faults.is_empty() { Nanos::NEVER } else { self.sampled_at + SAMPLE_NS };
-        let step = if self.change.is_some() { now + LOOK_AGAIN_NS } else { Nanos::NEVER };
+        let step = if self.change.is_some() || self.awaits_replica() { now + LOOK_AGAIN_NS } else { Nanos::NEVER };
         begin.min(step).min(at(&self.ends)).min(sample.max(now + 1))
     }
 
@@ -115,18 +153,22 @@ impl FaultPlan {
     pub fn turn(&mut self, now: Nanos, cluster: &mut dyn FaultTarget) -> Result<(), DriveError> {
         self.turned_at = now;
         self.sample(now, cluster);
+        self.follow_stops(now, cluster)?;
+        self.follow_return(now, cluster);
         while let Some((_, index)) = self.ends.pop_if(|(at, _)| *at <= now) {
             self.end(now, index, cluster)?;
         }
         self.end_change(cluster);
         while let Some(&(_, index)) = self.begins.last().filter(|(at, _)| *at <= now) {
             let leader = cluster.control().leader().map(|leader| NodeId(leader as u32));
-            let hit = self.roster.hit(self.faults[index], leader, &self.point);
-            let Some(hit) =
-                hit.filter(|&hit| !self.must_wait(hit, self.faults[index].kind) && !self.awaits_restart(index))
-            else {
-                break;
+            let fault = self.faults[index];
+            let hit = if fault.kind.is_rolling() {
+                self.next_step(now, fault.kind, cluster)?
+            } else {
+                let hit = self.roster.hit(fault, leader, &self.point);
+                hit.filter(|&hit| !self.must_wait(hit, fault.kind) && !self.awaits_restart(index))
             };
+            let Some(hit) = hit else { break };
             self.begins.pop();
             self.begin(now, index, hit, cluster)?;
         }
@@ -156,7 +198,7 @@ impl FaultPlan {
 
     /// Returns whether a fault is still to start, or to end at a known time.
     pub(super) fn has_timed_steps(&self) -> bool {
-        !self.begins.is_empty() || self.ends.iter().any(|&(at, _)| at != Nanos::NEVER)
+        !self.begins.is_empty() || self.awaits_replica() || self.ends.iter().any(|&(at, _)| at != Nanos::NEVER)
     }
 
     /// Gives up the faults that have not begun.
@@ -166,7 +208,7 @@ impl FaultPlan {
 
     /// Returns whether no fault is left to start or end.
     pub fn is_over(&self) -> bool {
-        self.begins.is_empty() && self.ends.is_empty()
+        self.begins.is_empty() && self.ends.is_empty() && !self.awaits_replica()
     }
 
     /// Lists each fault with its record so far.
@@ -180,7 +222,7 @@ impl FaultPlan {
     }
 
     fn begin(&mut self, now: Nanos, index: usize, hit: Hit, cluster: &mut dyn FaultTarget) -> Result<(), DriveError> {
-        let Fault { kind, target, lasts, lasts_until_served, .. } = self.faults[index];
+        let Fault { kind, target, .. } = self.faults[index];
         let delivered = self.delivered(self.roster.members(), cluster).unwrap_or_default();
         let (voters, way_ns) = (self.point.first_cores(self.roster.voters), cluster.way_ns());
         self.done[index] = Done { hit, began: Some(now), way_ns, voters, delivered, ..Done::default() };
@@ -194,6 +236,10 @@ impl FaultPlan {
             }
             (FaultKind::Kill | FaultKind::Restart | FaultKind::PowerOff, _) => {
                 hit.replicas.iter().try_for_each(|id| self.kill(id, kind, cluster))?;
+            }
+            (FaultKind::Stop { .. } | FaultKind::RollingRestart { .. }, _) => {
+                self.last_step = kind.is_rolling().then_some(index).or(self.last_step);
+                return self.begin_stop(now, index, cluster);
             }
             (FaultKind::Transfer, Some(node)) => {
                 if let Some(NodeId(to)) = self.roster.next_voter(node, &self.point) {
@@ -209,13 +255,19 @@ impl FaultPlan {
             }
             _ => order(hit.replicas, Order::Fault { kind, on: true }, cluster),
         }
+        self.plan_end(now, index);
+        if kind == FaultKind::Restart { self.end(now, index, cluster) } else { Ok(()) }
+    }
+
+    /// Schedules the end of a fault that lasts from now on, if it has one.
+    fn plan_end(&mut self, now: Nanos, index: usize) {
+        let Fault { lasts, lasts_until_served, .. } = self.faults[index];
         if let Some(lasts) = lasts {
             // In a point that waits for responses, each end of a fault does so anyway.
             let waits = lasts_until_served && self.point.until_answered.is_none();
             self.ends.push((if waits { Nanos::NEVER } else { now + lasts.as_nanos() as u64 }, index));
             self.ends.shared_sort_by_key(|&end| Reverse(end));
         }
-        if kind == FaultKind::Restart { self.end(now, index, cluster) } else { Ok(()) }
     }
 
     fn end(&mut self, now: Nanos, index: usize, cluster: &mut dyn FaultTarget) -> Result<(), DriveError> {
@@ -237,7 +289,7 @@ impl FaultPlan {
                 self.events.push((now + cluster.way_ns(), EventKind::Joined, node));
                 self.join(index, cluster);
             }
-            (FaultKind::Kill | FaultKind::Restart | FaultKind::PowerOff, _) => {
+            _ if kind.info().effect == FaultEffect::Crash => {
                 hit.replicas.iter().try_for_each(|id| self.restart(id, cluster))?;
                 self.catch_up(index, hit.replicas, slot, cluster);
             }
@@ -462,62 +514,6 @@ impl FaultPlan {
     fn status(&self, id: NodeId, cluster: &dyn FaultTarget) -> Option<ReplicaStatus> {
         let now = cluster.status(id.0 as usize)?;
         Some(ReplicaStatus { delivered: now.delivered.max(self.had[id.0 as usize]), ..now })
-    }
-
-    /// Takes a sample of the slowest replica that the last fault hit.
-    fn sample(&mut self, now: Nanos, cluster: &dyn FaultTarget) {
-        if now < self.sampled_at + SAMPLE_NS {
-            return;
-        }
-        self.sampled_at = now;
-        if !self.point.cluster.protocol.info().reports_log {
-            return;
-        }
-        let healed = self.done.iter_mut().filter(|done| done.sides.is_some() && done.ended.is_some());
-        // Miners have no log whose slots could be overwritten. Their family counts reverted blocks.
-        let has_counts = self.point.cluster.protocol.has_log() || !self.point.cluster.protocol.is_chain();
-        if let Some(done) = healed.max_by_key(|done| done.ended).filter(|_| has_counts) {
-            let rollback = |id: NodeId| Some((id, cluster.status(id.0 as usize)?.rollback));
-            done.rollbacks.retain(|&(id, _)| done.died_since.contains(id));
-            let survivors = self.point.with_all_cores(done.catching_up).minus(done.died_since);
-            done.rollbacks.extend(survivors.iter().filter_map(rollback));
-        }
-        let begun = (0..self.done.len()).filter(|&index| self.done[index].began.is_some());
-        let Some(last) = begun.max_by_key(|&index| self.done[index].began) else { return };
-        let Done { hit, catching_up, .. } = self.done[last];
-        let watched = match self.faults[last].kind {
-            // A replica that leaves has nothing to catch up with.
-            FaultKind::Reconfigure { .. } => catching_up,
-            _ if hit.links.is_some() => self.roster.members().minus(self.roster.down),
-            _ => hit.replicas,
-        };
-        let slowest = self
-            .point
-            .first_cores(watched)
-            .iter()
-            .min_by_key(|&id| self.status(id, cluster).map(|status| status.delivered));
-        let Some(node) = slowest.filter(|_| !self.point.has_partial_replicas()) else { return };
-        let others = self.point.first_cores(self.roster.all).without(node);
-        if let Some(status) = self.status(node, cluster) {
-            let ahead = self.delivered(others, cluster).unwrap_or_default();
-            let kept_bytes = self.kept_bytes(only(node), cluster);
-            let others_kept_bytes = self.kept_bytes(others, cluster);
-            self.done[last].samples.push(Sample {
-                at: Nanos(now.0.saturating_sub(cluster.way_ns())),
-                ahead,
-                lag: ahead.saturating_sub(status.delivered),
-                received_bytes: status.received_bytes,
-                kept_bytes,
-                others_kept_bytes,
-            });
-        }
-    }
-
-    /// Returns the most log that one of these replicas keeps in memory, on all its cores together.
-    fn kept_bytes(&self, replicas: PeerSet, cluster: &dyn FaultTarget) -> u64 {
-        let nodes = self.point.with_all_cores(replicas).iter().map(|id| id.0 as usize);
-        let of_nodes = nodes.filter_map(|id| Some((id, cluster.status(id)?.kept.bytes)));
-        self.point.by_replica(of_nodes, u64::saturating_add).into_iter().max().unwrap_or_default()
     }
 }
 

@@ -13,7 +13,7 @@ use quorumbench_protocols::{Nanos, NodeId};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::done::{Done, Sample};
+use super::done::{Done, Sample, StopReport};
 use crate::cluster::reports::event::{Event, EventKind, VotersUp, voters_up};
 use crate::cluster::reports::orders::{Sides, add_rollbacks};
 
@@ -65,6 +65,7 @@ pub struct FaultReport {
     pub voters: Option<VotersUp>,
     /// Effects on each side, if the fault is a split.
     pub split: Option<SplitReport>,
+    pub stop: Option<StopReport>,
 }
 
 /// Returns the effects of a plan's faults. The times of events may be off by `clock_error_ns`.
@@ -87,6 +88,7 @@ pub(super) fn of(
         let next = began().filter(|&other| times.began.is_some_and(|at| other > at)).min();
         let mut report = FaultReport::none(fault.kind, done.hit.node);
         (report.at_ns, report.until_ns) = (times.began, times.ended);
+        report.stop = StopReport::of(&faults[index], faults);
         if let Some(at) = times.began.filter(|&at| at < length) {
             let scope = Scope {
                 at: at.max(0).cast_unsigned(),
@@ -194,6 +196,7 @@ impl FaultReport {
             dip_percent: None,
             voters: None,
             split: None,
+            stop: None,
         }
     }
 

@@ -30,7 +30,7 @@ pub(crate) struct Hit {
 }
 
 impl Hit {
-    fn of_replicas(nodes: PeerSet, point: &Point) -> Option<Self> {
+    pub(super) fn of_replicas(nodes: PeerSet, point: &Point) -> Option<Self> {
         let replicas = point.with_all_cores(nodes);
         Some(Self { node: Some(point.first_cores(replicas).iter().last()?), replicas, links: None })
     }

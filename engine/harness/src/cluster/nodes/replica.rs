@@ -47,6 +47,13 @@ pub trait Replica: Send {
     fn keep_trace(&mut self);
     fn take_traces(&mut self) -> Vec<ReplicaTrace>;
 
+    /// Transfers leadership of each group that it leads.
+    fn hand_over(&mut self, target: NodeId) {
+        if self.groups_led() > 0 {
+            self.transfer(target);
+        }
+    }
+
     /// Appends the frames of the last turn that go over control connections.
     fn take_control_frames(&mut self, _transmits: &mut Vec<Transmit>) {}
 
@@ -167,6 +174,7 @@ impl<P: Protocol + Send, M: Machine> Replica for Node<P, M> {
             kept: self.protocol().kept(),
             rollback: self.tail.counts,
             reconfiguration: self.reconfiguration,
+            groups_led: Replica::groups_led(self),
             received_bytes: 0,
         }
     }

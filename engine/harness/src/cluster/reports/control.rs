@@ -268,7 +268,7 @@ impl Control {
     }
 
     /// Adds finished intervals of a client to those of all.
-    pub(crate) fn add_past(&self, past: Past) {
+    pub fn add_past(&self, past: Past) {
         match &self.conductor {
             None => self.shared.past.lock().merge(&past),
             Some(conductor) => conductor.past(past),
@@ -289,6 +289,13 @@ impl Control {
         let events = self.shared.events.lock();
         let leads = events.iter().filter(|(_, kind, _)| *kind == EventKind::Leader);
         leads.max_by_key(|(at, ..)| *at).map(|&(.., node)| node.0 as usize)
+    }
+
+    /// Returns whether a replica has reported since some time that it has reached a slot. Its clock may be a little behind.
+    pub(crate) fn has_caught_up(&self, replica: NodeId, since: Nanos, slot: Option<u64>) -> bool {
+        let is_its = |kind| matches!(kind, EventKind::CaughtUp { slot: reached, .. } if Some(reached) == slot);
+        let events = self.shared.events.lock();
+        events.iter().any(|&(at, kind, node)| node == replica && is_its(kind) && at + LOOK_NS >= since)
     }
 
     /// Returns the nodes' events and `more`, in order of time, relative to the start of the window.

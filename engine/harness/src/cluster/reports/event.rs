@@ -41,6 +41,8 @@ pub fn has_election(events: &[Event], during: &Range<u64>) -> bool {
 pub enum EventKind {
     /// A replica became leader; with several consensus groups, of the first one.
     Leader,
+    /// A replica was asked to stop.
+    Stopping,
     /// A replica died.
     Killed,
     /// A killed replica is back.
@@ -100,6 +102,7 @@ impl EventKind {
     /// Returns the event that marks the start of a fault (`on`), or its end. Its sets of replicas are empty.
     pub fn of_fault(kind: FaultKind, on: bool) -> Self {
         let [begins, ends] = match kind.info().effect {
+            FaultEffect::Crash if kind.grace().is_some() => [Self::Stopping, Self::Restarted],
             FaultEffect::Crash => [Self::Killed, Self::Restarted],
             FaultEffect::Pause => [Self::Paused, Self::Resumed],
             FaultEffect::Isolation => [Self::Isolated, Self::Healed],
@@ -118,6 +121,7 @@ impl EventKind {
     pub const fn name(self) -> &'static str {
         match self {
             Self::Leader => "leader",
+            Self::Stopping => "stopping",
             Self::Killed => "killed",
             Self::Restarted => "restarted",
             Self::Transfer => "transfer",

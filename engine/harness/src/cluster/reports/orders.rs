@@ -23,6 +23,8 @@ pub enum Order {
     Die,
     /// Hand leadership to another replica.
     Transfer { to: u32 },
+    /// The same for each consensus group that it leads.
+    HandOver { to: u32 },
     /// Begin (`on`) or end a fault that has no order of its own.
     Fault { kind: FaultKind, on: bool },
     /// Lose all frames from and to the other side.
@@ -85,6 +87,7 @@ pub struct ReplicaStatus {
     /// Commands that were uncommitted when the last split ended.
     pub rollback: Rollback,
     pub reconfiguration: Reconfiguration,
+    pub groups_led: u32,
     /// Bytes that its transport has received, which the replica itself does not know.
     pub received_bytes: u64,
 }
@@ -98,6 +101,7 @@ impl ReplicaStatus {
             delivered: self.delivered + other.delivered,
             unsynced_commands: self.unsynced_commands + other.unsynced_commands,
             kept,
+            groups_led: self.groups_led + other.groups_led,
             rollback: add_rollbacks(self.rollback, other.rollback),
             ..Self::default()
         }

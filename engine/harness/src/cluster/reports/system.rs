@@ -186,7 +186,7 @@ pub struct Absence {
 }
 
 /// Counts of the requests that clients sent.
-#[derive(Clone, Copy, Debug, Default)]
+#[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
 pub struct RequestCounts {
     pub all: u64,
     /// Requests that waited because their connection had `max_open` others.
@@ -221,7 +221,7 @@ pub struct WatchEvent {
 }
 
 /// A request that a member got, unless it certainly had no effect. Systems do not recognize copies, so each copy is one.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RecordedOperation {
     pub key: u64,
     pub is_write: bool,

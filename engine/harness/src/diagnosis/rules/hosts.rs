@@ -27,6 +27,8 @@ pub(crate) const LOOSE_CLOCKS: WarningKind = warning(
 )
 .raised_for_each(|it| loose_clocks(it).into_iter().chain(super::links::coarse_link(it)).collect());
 
+const REMEDY: &str = "add a host for the clients";
+
 fn shared_hosts(Repetition { point, measured, .. }: &Repetition<'_>) -> Option<String> {
     let hosts = measured.hosts.as_ref()?;
     let places = &hosts.places[..point.cluster.replicas];
@@ -36,7 +38,7 @@ fn shared_hosts(Repetition { point, measured, .. }: &Repetition<'_>) -> Option<S
             "{} replicas shared {count} of the hosts, so that some had no network between them; give each \
              replica a host{}",
             places.len(),
-            if point.cluster.protocol.info().has_clients_here { "" } else { ", and the clients one more" }
+            if hosts.has_clients_here { "" } else { ", and the clients one more" }
         )
     })
 }
@@ -46,7 +48,7 @@ fn local_client(Repetition { point, measured, .. }: &Repetition<'_>) -> Option<S
     let hosts = measured.hosts.as_ref()?;
     let node = beside_clients(point, hosts).find(|&node| has_served(point, measured, node))?;
     let (host, replica) = (&hosts.names[node], point.replica_of(node));
-    Some(format!("replica {replica} served a client on its own host, {host}, without the network; {}", remedy(point)))
+    Some(format!("replica {replica} served a client on its own host, {host}, without the network; {REMEDY}"))
 }
 
 /// Notes a client on the host of a replica that did not serve it.
@@ -56,21 +58,13 @@ pub(super) fn client_beside_replica(repetition: &Repetition<'_>) -> Option<Strin
     }
     let hosts = repetition.measured.hosts.as_ref()?;
     let host = &hosts.names[beside_clients(repetition.point, hosts).next()?];
-    Some(format!("clients shared the cores of {host} with a replica; {}", remedy(repetition.point)))
+    Some(format!("clients shared the cores of {host} with a replica; {REMEDY}"))
 }
 
 /// Lists the nodes of replicas that share their host with a client.
 fn beside_clients<'a>(point: &Point, hosts: &'a HostsReport) -> impl Iterator<Item = usize> + use<'a> {
     let (replicas, clients) = hosts.places.split_at(point.replica_nodes());
     (0..replicas.len()).filter(|&node| clients.contains(&replicas[node]))
-}
-
-fn remedy(point: &Point) -> &'static str {
-    if point.cluster.protocol.info().has_clients_here {
-        "run quorumbench on a machine without a member"
-    } else {
-        "add a host for the clients"
-    }
 }
 
 /// Returns whether clients talked to a replica in the window.
@@ -86,15 +80,14 @@ fn has_served(point: &Point, measured: &Measured, id: usize) -> bool {
         _ => has_led,
     };
     // A member of a system does not count its reads.
-    let may_have_read =
-        point.cluster.protocol.info().has_clients_here && point.reads.followers && point.read_share() > 0.0;
+    let may_have_read = point.cluster.protocol.is_system() && point.reads.followers && point.read_share() > 0.0;
     has_taken_commands || may_have_read || measured.totals[id].reads > 0 || point.is_entry(id)
 }
 
 fn loose_clocks(Repetition { point, measured, is_checked, .. }: &Repetition<'_>) -> Option<String> {
     let hosts = measured.hosts.as_ref()?;
     let protocol = point.cluster.protocol;
-    let checks_clocks = *is_checked && !protocol.merges() && !protocol.info().has_clients_here;
+    let checks_clocks = *is_checked && !protocol.merges() && !hosts.has_clients_here;
     let compares_clocks = checks_clocks || !measured.faults.is_empty() || measured.staleness.is_some();
     (compares_clocks && hosts.clock_error_ns > LOOSE_NS).then(|| {
         format!(

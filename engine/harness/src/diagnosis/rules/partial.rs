@@ -1,4 +1,4 @@
-//! A point on a running cluster that has ended badly, and is stored all the same.
+//! A drill or a rolling restart that has ended badly, and is stored all the same.
 
 use crate::cluster::DriveError;
 use crate::diagnosis::doubts::{Repetition, WarningKind, WarningSeverity, warning};
@@ -6,7 +6,7 @@ use crate::diagnosis::warnings;
 
 pub(crate) const PARTIAL: WarningKind = warning(
     warnings::PARTIAL,
-    "a point on a running cluster was interrupted or failed, and has the results up to then",
+    "a drill or a rolling restart was interrupted or failed, and has the results up to then",
     "to end a drill with Ctrl-C, add --until-stopped",
 )
 .marks(WarningSeverity::Doubtful, "partial")

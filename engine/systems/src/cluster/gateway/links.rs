@@ -74,7 +74,11 @@ impl Gateway {
         let unsent: FxHashSet<u64> = link.connection.iter_mut().flat_map(MemberConnection::withdraw).collect();
         for (id, request) in link.open {
             self.abandon(index, &request);
-            self.on_lost_request(index, &request, if unsent.contains(&id) { "no connection could be opened" } else { cause });
+            self.on_lost_request(
+                index,
+                &request,
+                if unsent.contains(&id) { "no connection could be opened" } else { cause },
+            );
         }
     }
 

@@ -16,6 +16,7 @@ use quorumbench_protocols::NodeId;
 use super::last_words;
 use super::supervisor::Supervisor;
 use crate::adapter::SystemSettings;
+use crate::adapter::address::MemberAddress;
 use crate::adapter::growth::KeyLayout;
 use crate::described::description::Description;
 use crate::described::encoding::key_text;
@@ -38,18 +39,24 @@ pub(crate) struct Drivers {
 /// The CPU time of all drivers so far.
 #[derive(Debug)]
 pub(crate) struct DriversReading {
-    pub(crate) cpu_ns: u64,
+    cpu_ns: u64,
     /// The time for which each thread has run or has waited for a core, by its id.
     runnable_ns: Vec<(u32, u64)>,
 }
 
 impl Drivers {
-    /// Reserves the ports of a point's drivers, but starts none; `None` if the point has none.
-    pub(crate) fn of(point: &Point, info: SystemInfo, run: u64, network: &Network) -> io::Result<Option<Self>> {
+    /// Reserves the ports of the drivers of so many clients, but starts none; `None` if the point has none.
+    pub(crate) fn of(
+        point: &Point,
+        info: SystemInfo,
+        run: u64,
+        clients: usize,
+        network: &Network,
+    ) -> io::Result<Option<Self>> {
         let Some(description) = Description::of(point).filter(|description| description.driver.is_some()) else {
             return Ok(None);
         };
-        let (first_node, clients) = (point.replica_nodes(), point.load.clients);
+        let first_node = point.replica_nodes();
         let mut ports = Vec::new();
         for node in (first_node..first_node + clients).map(|node| NodeId(node as u32)) {
             let is_on_hosts = point.cluster.placement == Placement::Hosts;
@@ -105,6 +112,13 @@ impl Drivers {
         })
     }
 
+    /// Replaces the members' addresses by that of the first driver, through which the run reaches them.
+    pub(crate) fn route(&self, addresses: &mut [MemberAddress], suffix: &str) {
+        for address in addresses {
+            *address = MemberAddress::fixed(format!("{}{suffix}", address.name), self.addresses[0]);
+        }
+    }
+
     pub(crate) fn read(&self) -> DriversReading {
         let clients = 0..self.addresses.len();
         DriversReading {
@@ -131,8 +145,13 @@ impl Drivers {
 }
 
 impl DriversReading {
+    /// Returns the drivers' CPU time between two readings, and the longest time of one thread.
+    pub(crate) fn since(&self, earlier: &Self) -> [u64; 2] {
+        [self.cpu_ns.saturating_sub(earlier.cpu_ns), self.busiest_ns_since(earlier)]
+    }
+
     /// Returns the longest time for which one thread has run or has waited for a core, since an earlier reading.
-    pub(crate) fn busiest_ns_since(&self, earlier: &Self) -> u64 {
+    fn busiest_ns_since(&self, earlier: &Self) -> u64 {
         let growth = |&(thread, ns): &(u32, u64)| {
             ns.saturating_sub(earlier.runnable_ns.iter().find(|(other, _)| *other == thread).map_or(0, |(_, ns)| *ns))
         };

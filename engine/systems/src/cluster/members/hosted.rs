@@ -5,18 +5,21 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use quorumbench_config::spec::Point;
+use quorumbench_harness::cluster::StopOutcome;
 use quorumbench_machines::host::NodeCpus;
 use quorumbench_machines::packets::Network;
 use quorumbench_machines::process::channel::{Inlet, Outlet};
 use quorumbench_machines::process::error::ending;
 use quorumbench_machines::process::syncs::{BlindSpot, SyncFilter};
 use quorumbench_machines::remote::{PointHosts, RemoteChild};
+use quorumbench_protocols::PeerSet;
 use serde::de::DeserializeOwned;
 
 use super::MemberProcesses;
 use super::keeper::{Assignment, KeeperFailure, Request, SUBCOMMAND};
 use super::supervisor::MemberUsage;
 use crate::adapter::ClusterPlan;
+use crate::upgrade;
 
 /// The keepers of all members. A request takes a round trip. If it fails, the next check tells why.
 #[derive(Debug)]
@@ -37,6 +40,10 @@ struct Keeper {
     failure_kind: ErrorKind,
     /// The member's output, which came with that reason.
     last_log: Vec<u8>,
+    /// True once the run goes on without its member.
+    is_given_up: bool,
+    /// The members that its member's packets do not reach, and those whose packets do not reach it.
+    cuts: [PeerSet; 2],
 }
 
 impl HostedMembers {
@@ -47,9 +54,14 @@ impl HostedMembers {
         plan: &ClusterPlan,
         filter: Option<SyncFilter>,
     ) -> io::Result<Self> {
+        let (has_slow_disk, has_partition) = (point.has_slow_disk(), point.has_partition());
+        if has_partition {
+            hosts.check_own_networks(point)?;
+        }
         let mut members = Self { keepers: Vec::new() };
         for id in 0..point.cluster.replicas {
-            let mut assignment = Assignment { point: point.clone(), id, plan: plan.clone(), filter };
+            let (point, plan, upgrade) = (point.clone(), plan.clone(), upgrade::loaded().cloned());
+            let mut assignment = Assignment { point, id, plan, filter, has_slow_disk, has_partition, upgrade };
             hosts.adapt(id, &mut NodeCpus::default(), &mut assignment.point);
             let keeper = Keeper::start(hosts, &assignment);
             let keeper = keeper.map_err(|error| io::Error::other(format!("{}: {error}", hosts.name(id))))?;
@@ -72,8 +84,29 @@ impl HostedMembers {
 }
 
 impl MemberProcesses for HostedMembers {
-    fn start(&mut self, id: usize, _: &Network) -> io::Result<Vec<String>> {
-        self.ask(id, Request::Start)
+    fn start(&mut self, id: usize, is_upgraded: bool, _: &Network) -> io::Result<Vec<String>> {
+        self.ask(id, Request::Start { is_upgraded })
+    }
+
+    fn stop(&mut self, id: usize, _: &Network) -> io::Result<()> {
+        self.ask(id, Request::Stop)
+    }
+
+    fn stop_outcome(&mut self, id: usize) -> Option<StopOutcome> {
+        self.ask(id, Request::StopOutcome).ok()?
+    }
+
+    fn set_cuts(&self, id: usize, cuts: [PeerSet; 2]) {
+        if std::mem::replace(&mut self.keepers[id].lock().cuts, cuts) != cuts {
+            let _ = self.ask::<()>(id, Request::SetCuts(cuts));
+        }
+    }
+
+    fn take_failed(&mut self) -> Option<usize> {
+        let mut keepers = self.keepers.iter_mut().map(Mutex::get_mut);
+        let failed = keepers.find(|keeper| !keeper.is_given_up && !keeper.last_log.is_empty())?;
+        failed.is_given_up = true;
+        Some(failed.id)
     }
 
     fn kill(&mut self, id: usize) {
@@ -81,7 +114,7 @@ impl MemberProcesses for HostedMembers {
     }
 
     fn check(&mut self) -> io::Result<()> {
-        let mut keepers = self.keepers.iter_mut().map(Mutex::get_mut);
+        let mut keepers = self.keepers.iter_mut().map(Mutex::get_mut).filter(|keeper| !keeper.is_given_up);
         let failed = keepers.find(|keeper| keeper.failure.is_some() || keeper.process.has_ended());
         failed.map_or(Ok(()), Keeper::receive)
     }
@@ -136,6 +169,8 @@ impl Keeper {
             failure: None,
             failure_kind: ErrorKind::Other,
             last_log: Vec::new(),
+            is_given_up: false,
+            cuts: [PeerSet::EMPTY; 2],
         })
     }
 

@@ -16,13 +16,14 @@ use quorumbench_harness::cluster::real::endpoint::fresh_run;
 use quorumbench_machines::packets::Network;
 use quorumbench_machines::process::channel::{Inlet, Outlet};
 use quorumbench_machines::process::child::{self, ChildError};
+use quorumbench_machines::process::firewall::Firewall;
 use quorumbench_machines::process::syncs::SyncFilter;
+use quorumbench_protocols::PeerSet;
 use serde::{Deserialize, Serialize};
 
 use super::MemberProcesses as _;
 use super::local::LocalMembers;
 use crate::adapter::ClusterPlan;
-use crate::info::SystemInfo;
 
 /// Subcommand that starts a keeper.
 pub(super) const SUBCOMMAND: &str = "keeper";
@@ -36,13 +37,24 @@ pub(super) struct Assignment {
     pub(super) id: usize,
     pub(super) plan: ClusterPlan,
     pub(super) filter: Option<SyncFilter>,
+    pub(super) has_slow_disk: bool,
+    pub(super) has_partition: bool,
+    /// The description that its upgrade names.
+    pub(super) upgrade: Option<DescriptionFile>,
 }
 
 /// A request about the member. Each names the type of its answer, unless that is `()`.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 pub(super) enum Request {
     /// Starts it, and returns its command line: `Vec<String>`.
-    Start,
+    Start {
+        is_upgraded: bool,
+    },
+    Stop,
+    /// Returns the end of that stop: `Option<StopOutcome>`.
+    StopOutcome,
+    /// Drops the packets that it sends to some members, and those that it gets from others.
+    SetCuts([PeerSet; 2]),
     Kill,
     SetPaused(bool),
     /// Returns the number of syncs that were delayed since the last such request: `u64`.
@@ -79,22 +91,30 @@ pub fn keeper() -> Result<(), ChildError> {
     description.as_ref().map(DescriptionFile::register).transpose().map_err(|_| ChildError::Failed)?;
     let Ok(Some(assignment)) = inlet.receive() else { return Err(by_hand()) };
     inlet.wait_for_ever();
-    let Assignment { point, id, plan, filter } = assignment;
+    let Assignment { point, id, plan, filter, has_slow_disk, has_partition, upgrade } = assignment;
+    upgrade.as_ref().map(crate::upgrade::load).transpose().map_err(|_| ChildError::Failed)?;
     let fail = |error: io::Error, log| {
         // If the run cannot be told, it has ended.
         let is_of_filter = error.kind() == io::ErrorKind::Unsupported;
         let _ = outlet.send(&Err::<(), _>(KeeperFailure { message: error.to_string(), is_of_filter, log }));
         ChildError::Failed
     };
-    let info = SystemInfo::of(point.cluster.protocol).ok_or_else(by_hand)?;
+    let firewall = has_partition.then(Firewall::open).transpose().map_err(|error| fail(error, Vec::new()))?;
     // Keepers that share a host have a folder each.
-    let members = LocalMembers::new(&point, info.adapter, fresh_run(), &plan, filter);
+    let members = LocalMembers::new(&point, fresh_run(), &plan, filter, has_slow_disk);
     let mut members = members.map_err(|error| fail(error, Vec::new()))?;
-    serve(&mut members, id, inlet, &outlet).map_err(|error| fail(error, members.log(id)))
+    serve(&mut members, id, &plan, firewall, inlet, &outlet).map_err(|error| fail(error, members.log(id)))
 }
 
 /// Carries out requests on this thread, with which the kernel ends the member.
-fn serve(members: &mut LocalMembers, id: usize, mut inlet: Inlet, outlet: &Outlet) -> io::Result<()> {
+fn serve(
+    members: &mut LocalMembers,
+    id: usize,
+    plan: &ClusterPlan,
+    mut firewall: Option<Firewall>,
+    mut inlet: Inlet,
+    outlet: &Outlet,
+) -> io::Result<()> {
     answer(outlet, ())?;
     let (queue, requests) = mpsc::channel::<Request>();
     spawn_named("requests", move || {
@@ -106,7 +126,18 @@ fn serve(members: &mut LocalMembers, id: usize, mut inlet: Inlet, outlet: &Outle
         let request = requests.recv_timeout(LOOK);
         members.check()?;
         match request {
-            Ok(Request::Start) => answer(outlet, members.start(id, &Network::default())?)?,
+            Ok(Request::Start { is_upgraded }) => answer(outlet, members.start(id, is_upgraded, &Network::default())?)?,
+            Ok(Request::Stop) => {
+                members.stop(id, &Network::default())?;
+                answer(outlet, ())?;
+            }
+            Ok(Request::StopOutcome) => answer(outlet, members.stop_outcome(id))?,
+            Ok(Request::SetCuts(peers)) => {
+                let [to, from]: [Vec<_>; 2] =
+                    peers.map(|peers| peers.iter().flat_map(|peer| plan.addresses[peer.0 as usize].clone()).collect());
+                firewall.iter_mut().try_for_each(|firewall| firewall.set(&to, &from))?;
+                answer(outlet, ())?;
+            }
             Ok(Request::Kill) => {
                 members.kill(id);
                 answer(outlet, ())?;

@@ -18,7 +18,9 @@ fn choose(output: &str) -> Vec<&str> {
     // Stack traces and the options of a usage are indented.
     let is_own = |line: &&str| !line.is_empty() && !line.starts_with([' ', '\t']) && !line.starts_with(EVENT_PREFIX);
     let all: Vec<&str> = output.lines().filter(is_own).collect();
-    let errors: Vec<&str> = all.iter().copied().filter(|line| names_error(line)).collect();
+    // The run's own line about a command that has failed must not displace the command's.
+    let is_of_run = |line: &str| line.starts_with("fatal: ") && line.contains(" ended with exit code ");
+    let errors: Vec<&str> = all.iter().copied().filter(|line| names_error(line) && !is_of_run(line)).collect();
     let mut lines = if errors.is_empty() { all } else { errors };
     if lines.len() > 2 * MAX_LINES_AT_EACH_END {
         lines.drain(MAX_LINES_AT_EACH_END..lines.len() - MAX_LINES_AT_EACH_END);
@@ -42,6 +44,12 @@ mod tests {
     fn errors_are_quoted_without_notes_and_stack_traces() {
         let output = "[Warning] a\n[ERROR] b\njava.io.IOException: c\n\tat Error.d()\n[Note] e\n[Note] f\n[Note] g";
         assert_eq!(choose(output), ["[ERROR] b", "java.io.IOException: c"]);
+    }
+
+    #[test]
+    fn a_command_that_fails_is_quoted_beside_the_runs_own_line() {
+        let lines = ["initdb: could not look up effective user ID 1000", "fatal: docker ended with exit code 1"];
+        assert_eq!(choose(&lines.join("\n")), lines);
     }
 
     #[test]

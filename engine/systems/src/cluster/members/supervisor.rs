@@ -8,11 +8,13 @@ use std::process::ExitStatus;
 use std::thread;
 use std::time::{Duration, Instant, SystemTime};
 
+use quorumbench_harness::cluster::StopOutcome;
 use quorumbench_machines::host;
 use quorumbench_machines::process::error::ending;
 use quorumbench_machines::process::foreign::{ENGINE_PATIENCE, Launch, Started, Sweeper};
 use quorumbench_machines::process::syncs::{BlindSpot, SyncDelay};
 use quorumbench_machines::process::tree::{ProcessTree, stat_fields};
+use rustix::process::Signal;
 use serde::{Deserialize, Serialize};
 
 use super::last_words::{self, EVENT_PREFIX};
@@ -25,6 +27,8 @@ pub(super) struct Supervisor {
     sweeper: Sweeper,
     /// The password of the started cluster, which logs leave out; empty without one.
     pub(super) secret: String,
+    /// The last program that has ended unasked.
+    pub(super) failed: Option<usize>,
 }
 
 #[derive(Debug, Default)]
@@ -33,12 +37,26 @@ struct Program {
     name: String,
     /// `None` while the program is down.
     running: Option<Started>,
+    stop: Option<Stop>,
     /// A killed container, which its engine may still be removing.
     ending: Option<Started>,
     /// The delayed syncs of earlier incarnations that were not reported yet.
     delayed_syncs: u64,
     /// The usage of earlier incarnations.
     past: MemberUsage,
+}
+
+/// A graceful stop in progress.
+#[derive(Debug)]
+struct Stop {
+    /// The command that precedes the signal, while it runs.
+    command: Option<Started>,
+    outcome: StopOutcome,
+    signal: Signal,
+    /// The last process that has got the signal.
+    signalled: Option<u32>,
+    /// The usage at its start. Processes that have exited no longer tell theirs.
+    usage: MemberUsage,
 }
 
 /// The CPU time and the peak memory of all incarnations of a member.
@@ -53,7 +71,7 @@ impl Supervisor {
     pub(super) fn new(names: Vec<String>, folder: &Path) -> io::Result<Self> {
         let sweeper = Sweeper::start(folder, names.len())?;
         let programs = names.into_iter().map(|name| Program { name, ..Program::default() });
-        Ok(Self { programs: programs.collect(), sweeper, secret: String::new() })
+        Ok(Self { programs: programs.collect(), sweeper, secret: String::new(), failed: None })
     }
 
     pub(super) fn folder(&self, id: usize) -> PathBuf {
@@ -70,13 +88,47 @@ impl Supervisor {
         Ok(())
     }
 
+    /// Begins to stop a program. The signal follows the command, if there is one.
+    pub(super) fn stop(&mut self, id: usize, command: Option<&Launch>, signal: Signal) -> io::Result<()> {
+        let (usage, folder, log) = (self.usage(id), self.folder(id), self.log_path(id));
+        self.log_event(id, "asked to stop");
+        let command = command.map(|launch| self.sweeper.launch(id, launch, &folder, &log)).transpose()?;
+        self.programs[id].stop = Some(Stop { command, outcome: StopOutcome::Exited, signal, signalled: None, usage });
+        self.stop_outcome(id);
+        Ok(())
+    }
+
+    /// Goes on with a stop, and returns `None` while the program runs. Only its oldest process gets the signal, as in a container. If
+    /// that leaves others behind, as a shell does, the oldest of those gets it.
+    pub(super) fn stop_outcome(&mut self, id: usize) -> Option<StopOutcome> {
+        let Program { running: Some(started), stop: Some(stop), .. } = &mut self.programs[id] else {
+            return Some(StopOutcome::Exited);
+        };
+        if let Some(command) = &mut stop.command {
+            if !command.child.try_wait().ok()??.success() {
+                stop.outcome = StopOutcome::CommandFailed;
+            }
+            stop.command = None;
+        }
+        stop.signalled = started.tree.signal_oldest(stop.signal, stop.signalled);
+        stop.signalled.is_none().then_some(stop.outcome)
+    }
+
     /// Kills a program, and waits for its end.
     pub(super) fn kill(&mut self, id: usize) {
         // The fault begins at once, although reading the usage takes time.
         self.tree(id).into_iter().for_each(ProcessTree::pause);
-        self.programs[id].past = self.usage(id);
+        let (usage, stop) = (self.usage(id), self.programs[id].stop.take());
+        self.programs[id].past =
+            stop.as_ref().map(|stop| stop.usage).filter(|it| it.cpu_ns > usage.cpu_ns).unwrap_or(usage);
         let Some(mut started) = self.programs[id].running.take() else { return };
-        self.log_event(id, "killed");
+        let has_exited = stop.as_ref().is_some_and(|stop| stop.command.is_none() && stop.signalled.is_none());
+        self.log_event(id, if has_exited { "exited" } else { "killed" });
+        if let Some(mut command) = stop.and_then(|stop| stop.command) {
+            command.tree.kill();
+            let _ = command.child.kill();
+            let _ = command.child.wait();
+        }
         let has_begun = started.tree.processes().next().is_some();
         started.tree.kill();
         self.programs[id].delayed_syncs += started.sync_delay.as_ref().map_or(0, SyncDelay::take_count);
@@ -148,8 +200,12 @@ impl Supervisor {
     /// [`ErrorKind::Unsupported`] if the filter on its syncs may be the cause. It does not wait.
     pub(super) fn check(&mut self) -> io::Result<()> {
         for id in 0..self.programs.len() {
+            if self.programs[id].stop.is_some() {
+                continue;
+            }
             let has_filter = self.programs[id].running.as_ref().is_some_and(|started| started.sync_delay.is_some());
             let Some(status) = self.take_exit_status(id)? else { continue };
+            self.failed = Some(id);
             let words = last_words::of(&self.log(id));
             let (kind, remedy) = if status.success() {
                 (
@@ -219,7 +275,7 @@ impl Supervisor {
     }
 
     /// Adds a line to a program's output, so that its reader can compare the times of faults with the program's own.
-    fn log_event(&self, id: usize, event: &str) {
+    pub(super) fn log_event(&self, id: usize, event: &str) {
         let line = format!("{EVENT_PREFIX}{event} at {}\n", humantime::format_rfc3339_millis(SystemTime::now()));
         // The first event creates the file, in which a program may print a password.
         let log = File::options().create(true).append(true).mode(0o600).open(self.log_path(id));

@@ -227,6 +227,11 @@ impl<P: Protocol + Send, M: Machine> Replica for Groups<P, M> {
         self.deadlines[0] = DUE;
     }
 
+    fn hand_over(&mut self, target: NodeId) {
+        self.nodes.iter_mut().for_each(|node| Replica::hand_over(node, target));
+        self.deadlines.fill(DUE);
+    }
+
     fn stats(&self) -> NodeStats {
         let sum = self.sum(Node::stats, NodeStats::default(), NodeStats::plus);
         NodeStats { malformed: sum.malformed + self.malformed, ..sum }
