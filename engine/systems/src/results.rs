@@ -218,11 +218,12 @@ pub(crate) fn checked(runs: &[&PointRecord]) -> Option<Checked> {
     let of_systems = || runs.iter().filter(|run| !run.axes.contains_key(TRANSPORT.coordinate));
     let without_reads =
         of_systems().find(|run| run.operations.as_ref().is_some_and(|operations| !operations.has_reads()));
-    let faults = match of_systems().flat_map(|run| &run.faults).filter(|fault| fault.lost.is_some()).count() {
-        0 => without_reads.map(|_| String::new())?,
-        1 => " in 1 fault".into(),
-        count => format!(" in {count} faults"),
-    };
+    let faults =
+        match of_systems().flat_map(|run| &run.faults).filter(|fault| fault.at_ns.and(fault.lost).is_some()).count() {
+            0 => without_reads.map(|_| String::new())?,
+            1 => " in 1 fault".into(),
+            count => format!(" in {count} faults"),
+        };
     let steps_of = |run: &&PointRecord| Vec::deserialize(&run.parts.read::<Json>(PART.key)?["check"]["recovery"]).ok();
     let steps: Vec<Vec<RecoveryLine>> = of_systems().filter_map(steps_of).collect();
     let all_have = |step| !steps.is_empty() && steps.iter().all(|steps| steps.contains(&step));

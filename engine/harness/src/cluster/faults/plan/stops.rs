@@ -86,14 +86,15 @@ impl FaultPlan {
         false
     }
 
-    /// Notes the time at which the replica of the last step serves, and has caught up.
+    /// Notes the time at which the replica of the last step serves and has caught up, and the commands that it held up have ended.
     pub(super) fn follow_return(&mut self, now: Nanos, cluster: &dyn FaultTarget) {
         let Some(step) = self.last_step else { return };
         let done = &self.done[step];
         let (Some(node), Some(restarted_at), None) = (done.hit.node, done.ended, done.back) else { return };
         let has_caught_up =
             done.catching_up.is_empty() || cluster.control().has_caught_up(node, restarted_at, done.behind);
-        if cluster.serves_since(node.0 as usize, restarted_at) && has_caught_up {
+        let is_served = cluster.control().served_until() >= Some(restarted_at);
+        if cluster.serves_since(node.0 as usize, restarted_at) && has_caught_up && is_served {
             self.done[step].back = Some(now);
         }
     }
@@ -106,13 +107,8 @@ impl FaultPlan {
         cluster: &mut dyn FaultTarget,
     ) -> Result<Option<Hit>, DriveError> {
         let FaultKind::RollingRestart { order, wait, is_rollback, .. } = kind else { return Ok(None) };
-        if let Some(done) = self.last_step.map(|step| &self.done[step]) {
-            let is_served = cluster.control().served_until() >= done.ended;
-            if !is_served || done.back.is_none_or(|back| now < back + wait.as_nanos() as u64) {
-                return Ok(None);
-            }
-        }
-        if !self.roster.down.is_empty() {
+        let is_early = |step: usize| self.done[step].back.is_none_or(|back| now < back + wait.as_nanos() as u64);
+        if self.last_step.is_some_and(is_early) || !self.roster.down.is_empty() {
             return Ok(None);
         }
         if self.restarted == self.roster.all {
