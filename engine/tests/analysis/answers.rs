@@ -26,7 +26,7 @@ fn stale_reads_do_not_hide_that_writes_have_stopped() {
 #[test]
 fn other_groups_do_not_hide_the_outage_of_one() {
     let ran = SimulatedRun::of_cluster(LEADER_DIES, &[OPEN, "groups=3"]);
-    ran.begins("Downtime: ");
+    ran.begins("Disturbances: At 0.50 s into the run, a leader died. Downtime was ");
     ran.says(" ms for commands of group 0 after ");
     // The wait begins with the group's next command.
     let leader_ns = ran.document["points"][0]["faults"][0]["leader_ns"].as_f64().expect("a leader");

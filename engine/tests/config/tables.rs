@@ -31,7 +31,8 @@ fn a_key_comes_after_the_keys_that_it_depends_on() {
 
 #[test]
 fn names_definitions_and_places_are_unique() {
-    for of in [|metric: Metric| metric.name, |metric: Metric| metric.definition, |metric: Metric| metric.place] {
+    let places = |metric: Metric| metric.places().collect::<String>();
+    for of in [|metric: Metric| metric.name.to_owned(), |metric: Metric| metric.definition.to_owned(), places] {
         assert_eq!(Metric::all().map(of).collect::<BTreeSet<_>>().len(), Metric::all().count());
     }
 }

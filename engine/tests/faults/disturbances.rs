@@ -8,7 +8,7 @@ cluster = { transport = 'sim', machine = 'kv' }
 network.delay = '1ms'
 load = { rate = 1000, arrival = 'constant', reads = 0.25, keys = 'uniform:100' }
 run = { warmup = '100ms', duration = '3s', repetitions = 1 }
-faults = [{ at = '1s', kind = 'kill', target = 'leader' }]
+faults = [{ at = '1s', kind = 'kill', target = 'leader', for = '1500ms' }]
 ";
 
 #[test]
@@ -52,7 +52,8 @@ fn one_slo_has_the_latency_before_a_fault_and_its_downtime() {
     let code = |slo| desk.run(&["run", "x.toml", "--quiet", "--slo", slo]).code;
     assert_eq!(code("before.p99<10ms,after.read-p95<10ms,downtime<2s"), Some(0));
     assert_eq!([code("before.p99<1ms,downtime<2s"), code("during.p99<10ms"), code("p99<10ms")], [Some(4); 3]);
-    let exported = desk.run(&["export", "--format", "csv", "--metric", "after.throughput"]);
+    let run = std::fs::read_dir(desk.path("results")).expect("runs").flatten().next().expect("a run").path();
+    let exported = desk.run(&["export", &run.to_string_lossy(), "--format", "csv", "--metric", "after.throughput"]);
     assert!(exported.out.contains(",after.throughput,"), "{exported:?}");
     fails(&desk.run(&["run", "x.toml", "--slo", "before.cpu<1ms"]), 2, &["`cpu` has no phases"]);
     fails(&desk.run(&["run", "quick", "--slo", "before.p99<1ms"]), 2, &["needs [[faults]]"]);
@@ -61,7 +62,7 @@ fn one_slo_has_the_latency_before_a_fault_and_its_downtime() {
 #[test]
 fn a_search_finds_the_design_that_meets_both() {
     let desk = Desk::new(FAILOVER);
-    let set = ["--set", "election_timeout=200ms,1s", "--set", "heartbeat=20ms", "--set", "delay=1ms"];
+    let set = ["--set", "election_timeout=200ms,1s", "--set", "heartbeat=20ms", "--set", "tune=election_timeout"];
     let search = ["tune", "x.toml", "--goal", "min-before.p99", "--slo", "before.p99<10ms,downtime<700ms", "--json"];
     let said = desk.run(&[&search[..], &set].concat());
     assert_eq!(said.code, Some(0), "{said:?}");

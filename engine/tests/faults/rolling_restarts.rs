@@ -24,9 +24,10 @@ fn targets(line: &Json) -> Vec<u64> {
 fn a_leader_that_is_stopped_hands_over_and_one_that_is_killed_costs_an_election_timeout() {
     for protocol in ["protocol=raft", "protocol=multipaxos"] {
         let story = Story::of_text(&with_fault("kind = ['stop', 'kill'], for = '2s'"), &[protocol]);
-        let [stopped, killed] = [0, 1].map(|index| number(&story.lines[index], "/response_ns/max"));
+        let [stop, kill] = ["fault_kind=stop", "fault_kind=kill"].map(|axes| story.line(axes));
+        let [stopped, killed] = [stop, kill].map(|line| number(line, "/response_ns/max"));
         assert!(stopped < 50e6 && killed > 900e6, "{protocol}: {stopped}, {killed}");
-        assert_eq!(story.lines[0]["faults"][0]["stop"]["outcome"], "exited");
+        assert_eq!(stop["faults"][0]["stop"]["outcome"], "exited");
     }
 }
 
@@ -35,7 +36,8 @@ fn each_replica_restarts_once_in_the_chosen_order_after_the_one_before_is_back()
     for protocol in ["protocol=raft", "protocol=multipaxos", "protocol=zab"] {
         let config = with_fault("kind = 'rolling-restart', order = ['leader-first', 'leader-last'], for = '500ms'");
         let story = Story::of_text(&config, &[protocol, "replicas=5", "leader=2"]);
-        assert_eq!(story.lines.iter().map(targets).collect::<Vec<_>>(), [[2, 0, 1, 3, 4], [0, 1, 3, 4, 2]]);
+        assert_eq!(targets(story.line("fault_order=leader-first")), [2, 0, 1, 3, 4]);
+        assert_eq!(targets(story.line("fault_order=leader-last")), [0, 1, 3, 4, 2]);
         for line in &story.lines {
             for step in 1..5 {
                 let [began, took] =
@@ -50,8 +52,7 @@ fn each_replica_restarts_once_in_the_chosen_order_after_the_one_before_is_back()
 fn a_single_point_lists_its_steps_and_a_rollback_doubles_them() {
     let story = Story::of_text(&with_fault("kind = 'rolling-restart', rollback = true"), &[]);
     assert_eq!(targets(&story.lines[0]).len(), 6);
-    story.says("3. member 0, the leader");
-    story.says("rolled back");
+    assert!(story.said.contains("3. member 0, the leader") && story.said.contains("rolled back"), "{}", story.said);
 }
 
 #[test]

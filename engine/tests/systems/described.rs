@@ -276,7 +276,7 @@ fn what_a_description_cannot_do_is_refused_before_anything_starts() {
         (http(""), KILL, "rate=1", "name a member by its id"),
         (http(""), "", "mode=stale", "add `http.stale_get`"),
         (LINES.replace("page-cache", "none"), KILL, "rate=1", "its description has the `durability`"),
-        (http(""), "", "connections=0", "must be from 1"),
+        (http(""), "", "connections=100000", "must be from 1"),
     ] {
         assert_refused(&desk(&description, config), &[set], 2, &[message]);
     }

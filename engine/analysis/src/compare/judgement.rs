@@ -138,5 +138,7 @@ pub(crate) fn usual_metrics(runs: &[StoredRun], have_other_settings: bool) -> Ve
 /// Returns true for a count of losses or violations that is above zero in some run.
 fn is_loss_or_violation(metric: Metric, runs: &[StoredRun]) -> bool {
     let mut lines = runs.iter().flat_map(|run| run.points.values().flatten());
-    metric.combine == Combine::Sum && !metric.more_is_better && lines.any(|line| metric.of(line) > Some(0.0))
+    // The metric `errors` includes the failed commands.
+    let is_own_count = metric.combine == Combine::Sum && metric.name != "failed-commands";
+    is_own_count && !metric.more_is_better && lines.any(|line| metric.of(line) > Some(0.0))
 }

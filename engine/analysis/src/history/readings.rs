@@ -55,7 +55,7 @@ pub(super) fn readings<'a>(
 /// Returns true for the errors of a measured program, which `compare` judges by their share too. Their sum would grow with the
 /// repetitions, and with the speed of the build.
 fn is_share_of_failures(run: &StoredRun, metric: Metric) -> bool {
-    metric == share_metric() && run.manifest.get("program").is_some()
+    metric.place == share_metric().place && run.manifest.get("program").is_some()
 }
 
 /// Returns the value of each repetition, such that their sum or their median is that of the run.

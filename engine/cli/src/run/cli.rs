@@ -157,8 +157,9 @@ const THIS_PROGRAM: &str = "/proc/self/exe";
 
 impl RunArgs {
     pub(crate) fn execute(mut self) -> Result<u8, CommandError> {
-        self.systems.register()?;
+        // The name of the new description is free until the old one is registered.
         self.upgrade.register()?;
+        self.systems.register()?;
         if self.configs.is_empty() && self.resume.is_none() {
             self.configs.push(self.default_config().into());
         }

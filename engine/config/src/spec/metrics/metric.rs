@@ -6,8 +6,7 @@ use parking_lot::Mutex;
 use serde_json::Value as Json;
 
 use super::counters::{self, COUNTERS, CounterMetric};
-use super::phases::split_phase;
-use super::quantiles::{percentile_at, quantile, split_place};
+use super::quantiles::{percentile_at, quantile, split_phase, split_place};
 use super::void;
 use crate::text::{NONE, bytes_text, folded, rate_text, share_text, thousands, three_digits, time_text};
 
@@ -498,7 +497,8 @@ impl Metric {
         }
     }
 
-    pub(super) fn places(self) -> impl Iterator<Item = &'static str> {
+    /// Returns the places in a line whose largest value is that of the metric.
+    pub fn places(self) -> impl Iterator<Item = &'static str> {
         std::iter::once(self.place).chain(self.second_place)
     }
 

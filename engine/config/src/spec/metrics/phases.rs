@@ -3,6 +3,7 @@
 use super::kind::{Needs, Table};
 use super::metric::Scale::Time;
 use super::metric::{Metric, interned, less};
+use super::quantiles::PHASE_PLACE;
 
 pub(super) const TABLE: Table = Table {
     section: "timeline",
@@ -24,7 +25,6 @@ const PHASES: [(&str, &str); 3] =
     [("before", "before the first fault"), ("during", "during the faults"), ("after", "after the last fault")];
 /// The metrics besides latencies that a phase has.
 const COUNTS: [&str; 5] = ["throughput", "errors", "failed-commands", "shed", "availability"];
-const PLACE: &str = "/phases/";
 
 impl Metric {
     /// Returns the metric for a name such as `before.p99`; `None` for any other name.
@@ -35,7 +35,7 @@ impl Metric {
             return None;
         }
         let name = format!("{phase}.{}", whole.name);
-        let in_phase = |place: &str| interned(format!("{PLACE}{phase}{place}"));
+        let in_phase = |place: &str| interned(format!("{PHASE_PLACE}{phase}{place}"));
         TABLE.metrics.iter().copied().find(|listed| listed.name == name).or_else(|| {
             let definition = interned(format!("{} {words}", whole.definition));
             let mut metric = less(interned(name), in_phase(whole.place), whole.scale, definition);
@@ -52,13 +52,8 @@ impl Metric {
 
     /// Returns the name of its phase, if it has one.
     pub fn phase(self) -> Option<&'static str> {
-        self.place.strip_prefix(PLACE)?.split('/').next()
+        self.place.strip_prefix(PHASE_PLACE)?.split('/').next()
     }
-}
-
-/// Returns the place of a phase, and a place within it. Any other place is within the whole line.
-pub(super) fn split_phase(place: &str) -> (&str, &str) {
-    place.split_at(place.strip_prefix(PLACE).and_then(|rest| rest.find('/')).map_or(0, |end| PLACE.len() + end))
 }
 
 /// Explains why a name with a phase is no metric; `None` for a misspelt name.

@@ -20,8 +20,8 @@ fn choose(output: &str) -> Vec<&str> {
     let all: Vec<&str> = output.lines().filter(is_own).collect();
     // The run's own line about a command that has failed must not displace the command's.
     let is_of_run = |line: &str| line.starts_with("fatal: ") && line.contains(" ended with exit code ");
-    let errors: Vec<&str> = all.iter().copied().filter(|line| names_error(line) && !is_of_run(line)).collect();
-    let mut lines = if errors.is_empty() { all } else { errors };
+    let errors: Vec<&str> = all.iter().copied().filter(|line| names_error(line)).collect();
+    let mut lines = if errors.iter().all(|line| is_of_run(line)) { all } else { errors };
     if lines.len() > 2 * MAX_LINES_AT_EACH_END {
         lines.drain(MAX_LINES_AT_EACH_END..lines.len() - MAX_LINES_AT_EACH_END);
     }
