@@ -286,7 +286,7 @@ impl FaultName {
                 .needs(&[Factor]),
             Self::Transfer => fault(Transfer, Verb("was asked to transfer leadership"), |_| FaultKind::Transfer)
                 .on_systems(Directly),
-            Self::Split => fault(Split, Fixed("the network partition"), |set| FaultKind::Split { replicas: set.replicas })
+            Self::Split => fault(Split, Fixed("the network partition began"), |set| FaultKind::Split { replicas: set.replicas })
                 .takes(&[Replicas]).on_systems(ByPackets),
             Self::Add => change(|set| FaultKind::Reconfigure { add: set.count(), remove: 0, joint: set.joint }),
             Self::Remove => change(|set| FaultKind::Reconfigure { add: 0, remove: set.count(), joint: set.joint }),

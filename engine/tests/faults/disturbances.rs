@@ -56,7 +56,7 @@ fn one_slo_has_the_latency_before_a_fault_and_its_downtime() {
     let exported = desk.run(&["export", &run.to_string_lossy(), "--format", "csv", "--metric", "after.throughput"]);
     assert!(exported.out.contains(",after.throughput,"), "{exported:?}");
     fails(&desk.run(&["run", "x.toml", "--slo", "before.cpu<1ms"]), 2, &["`cpu` has no phases"]);
-    fails(&desk.run(&["run", "quick", "--slo", "before.p99<1ms"]), 2, &["needs [[faults]]"]);
+    fails(&desk.run(&["run", "quickstart", "--slo", "before.p99<1ms"]), 2, &["needs [[faults]]"]);
 }
 
 #[test]
@@ -66,5 +66,5 @@ fn a_search_finds_the_design_that_meets_both() {
     let search = ["tune", "x.toml", "--goal", "min-before.p99", "--slo", "before.p99<10ms,downtime<700ms", "--json"];
     let said = desk.run(&[&search[..], &set].concat());
     assert_eq!(said.code, Some(0), "{said:?}");
-    assert!(whole(&said.out)["best"].to_string().contains("200ms"), "{said:?}");
+    assert!(whole(&said.out)["recommendation"] == "--set cluster.election_timeout=200ms", "{said:?}");
 }

@@ -37,7 +37,7 @@ fn only_the_majority_answers_and_the_old_leaders_tail_is_rolled_back() {
 #[ignore = "long"]
 fn consensus_stays_consistent_through_a_split_and_replicas_that_merge_stay_available() {
     let story = Story::of("minority", &VIRTUAL);
-    story.says("On the small side, downtime of 2.00 s after the network partition.");
+    story.says("On the small side, downtime of 2.00 s after the network partition began.");
     story.says("4 of 6 points (protocol=raft, multipaxos, zab or nwr) are affected");
     for (index, point) in story.points.iter().enumerate().filter(|(_, point)| point.axis("protocol").ends_with("store"))
     {
@@ -55,7 +55,7 @@ fn consensus_stays_consistent_through_a_split_and_replicas_that_merge_stay_avail
 #[test]
 fn an_even_split_has_no_majority() {
     let story = Story::checked("split-brain", &[&VIRTUAL[..], &["protocol=raft", "replicas=4", "clients=2"]].concat());
-    story.opens_with("Problems: No majority: 2 of 4 voters were up after the network partition.");
+    story.opens_with("Problems: No majority: 2 of 4 voters were up after the network partition began.");
     story.says("Other problems: Downtime of 2.");
     assert_eq!(story.points[0].faults[0].minority(), Some(VotersUp { up: 2, of: 4 }));
     assert_eq!(split(&story, 0).small.clients, 1);

@@ -51,7 +51,9 @@ fn each_replica_restarts_once_in_the_chosen_order_after_the_one_before_is_back()
 #[test]
 fn a_single_point_lists_its_steps_and_a_rollback_doubles_them() {
     let story = Story::of_text(&with_fault("kind = 'rolling-restart', rollback = true"), &[]);
-    assert_eq!(targets(&story.lines[0]).len(), 6);
+    let line = &story.lines[0];
+    assert_eq!(targets(line).len(), 6);
+    assert!(number(line, "/faults/3/at_ns") - number(line, "/faults/2/until_ns") >= 10e9, "{line}");
     assert!(story.said.contains("3. member 0, the leader") && story.said.contains("rolled back"), "{}", story.said);
 }
 

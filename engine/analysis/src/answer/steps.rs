@@ -3,6 +3,7 @@
 use std::cmp::Reverse;
 
 use quorumbench_config::fault_kinds::FaultName;
+use quorumbench_config::spec::metrics::Metric;
 use quorumbench_config::text::{thousands, time_text};
 use quorumbench_harness::cluster::{StopOutcome, StopReport};
 use quorumbench_harness::results::PointRecord;
@@ -16,6 +17,10 @@ use crate::points::Group;
 pub(super) struct RollingRestart {
     /// The steps that began.
     steps: Vec<Step>,
+    /// Null for a phase that the run did not reach.
+    p99_before_ns: Option<f64>,
+    p99_after_ns: Option<f64>,
+    is_upgrade: bool,
     repetitions: usize,
 }
 
@@ -34,16 +39,27 @@ impl RollingRestart {
     /// Returns `None` without one, and for several points, which are compared by their metrics.
     pub(super) fn of(group: &Group) -> Option<Self> {
         let [point] = &group.points[..] else { return None };
-        let all = point.results.iter().map(steps).filter(|steps| !steps.is_empty());
-        let steps = all.min_by_key(|steps| Reverse(steps.iter().map(|step| step.longest_wait_ns).max()))?;
-        Some(Self { steps, repetitions: point.results.len() })
+        let all = point.results.iter().map(steps).zip(&point.lines).filter(|(steps, _)| !steps.is_empty());
+        let (steps, line) =
+            all.min_by_key(|(steps, _)| Reverse(steps.iter().map(|step| step.longest_wait_ns).max()))?;
+        let has_ended = steps.iter().all(|step| step.stop.back_after_ns.is_some());
+        Some(Self {
+            steps,
+            p99_before_ns: Metric::known("before.p99").of(line),
+            p99_after_ns: Metric::known("after.p99").of(line).filter(|_| has_ended),
+            is_upgrade: point.results[0].axes.keys().any(|axis| axis.ends_with("_upgrade_to")),
+            repetitions: point.results.len(),
+        })
     }
 
     pub(super) fn line(&self) -> Line {
         let time = |ns: Option<u64>, otherwise: &str| ns.map_or_else(|| otherwise.into(), |ns| time_text(ns as f64));
         let mut table =
             vec![["step", "exited after", "back after", "longest wait", "errors"].map(String::from).to_vec()];
-        let mut notes = Vec::new();
+        let latencies = self.p99_before_ns.zip(self.p99_after_ns);
+        let mut notes = Vec::from_iter(latencies.map(|(before, after)| {
+            format!("p99 was {} before the first step, and {} after the last", time_text(before), time_text(after))
+        }));
         for (number, step) in (1..).zip(&self.steps) {
             let role = if step.was_leader { ", the leader" } else { "" };
             let rollback = if step.stop.is_rollback { ", rolled back" } else { "" };
@@ -59,10 +75,16 @@ impl RollingRestart {
                     "step {number}: killed after the grace period of {}",
                     time_text(step.stop.grace_ns as f64)
                 )),
-                Some(StopOutcome::CommandFailed) => Some(format!("step {number}: the command `stop` failed")),
+                Some(StopOutcome::CommandFailed) => {
+                    Some(format!("step {number}: the command `stop` failed; --keep-logs keeps its output"))
+                }
                 Some(StopOutcome::Exited) | None => None,
             });
         }
+        notes.extend(self.is_upgrade.then(|| {
+            "not tested: whether the members accepted each change, and whether the new build replicates and syncs"
+                .into()
+        }));
         notes.extend((self.repetitions > 1).then(|| format!("the worst of {} repetitions", self.repetitions)));
         Line { table, ..Line::new("Steps", notes.iter().map(Entry::main)) }
     }

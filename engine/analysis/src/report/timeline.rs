@@ -94,10 +94,10 @@ fn plots(arrangement: &mut Arrangement<'_>, runs: &[StoredRun], intervals: &[Int
     };
     let steps = || rows.iter().flat_map(|row| &row.lines).flat_map(|(_, steps)| steps);
     let mut plots = vec![plot(throughput, &rows, |step| Some(step.rate), rate_axis)];
+    plots.push(plot(p99, &rows, |step| step.p99_ns, p99_axis));
     if steps().any(|step| step.errors_per_s > Some(0.0)) {
         plots.push(plot("Errors over time".into(), &rows, |step| step.errors_per_s, errors_axis));
     }
-    plots.push(plot(p99, &rows, |step| step.p99_ns, p99_axis));
     if steps().any(|step| step.longest_wait_ns > Some(0.0)) {
         let title = "Longest wait, by the time at which a command was due".into();
         plots.push(plot(title, &rows, |step| step.longest_wait_ns, wait_axis));

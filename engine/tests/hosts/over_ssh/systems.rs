@@ -65,9 +65,11 @@ fn members_listen_only_on_their_ports_and_end_however_the_run_ends() {
 #[ignore = "long"]
 fn clients_on_a_host_of_their_own_see_a_partition_and_a_rolling_restart() {
     let faults = "faults = [{ case = 'a', at = '1s', kind = 'isolate', for = '4s' }, { case = 'b', at = '1s', kind = 'rolling-restart' }]";
-    let script = format!("echo \"{faults}\" >>x.toml; $RUN,n4 >&2; await clean; cat results/*/points.jsonl");
+    let script =
+        format!("echo \"{faults}\" >>x.toml; $RUN,n4 --set repetitions=1 >&2; await clean; cat results/*/points.jsonl");
     let Some(said) = lab(&script) else { return };
-    let lines: Vec<_> = said.out.lines().map(whole).collect();
+    let mut lines: Vec<_> = said.out.lines().map(whole).collect();
+    lines.sort_by_key(|line| line["axes"]["case"].to_string());
     assert!(said.code == Some(0) && lines.len() == 2, "{said:?}");
     for line in &lines {
         assert!(line["hosts"]["clients"] == json!(["n4"]) && line["system"]["check"]["lost_writes"] == 0, "{line}");

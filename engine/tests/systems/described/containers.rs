@@ -117,7 +117,8 @@ fn a_killed_run_leaves_no_container() {
             signal(&child, Signal::KILL);
             end(child);
             wait_until("the sweepers have ended", || super::processes_in(&image.desk).is_empty());
-            assert_eq!(image.containers(), 0, "{}", image.engine);
+            // Docker's daemon removes a container after its client has ended.
+            wait_until("the engine has no container", || image.containers() == 0);
         }
     }
 }
@@ -130,9 +131,12 @@ fn docker_restarts_members_in_turn_and_refuses_what_it_cannot_do() {
     fails(&run(&["--set", "case=disk"]), 2, &["Docker", "slow-disk"]);
     fails(&run(&["--set", "case=kill", "--set", "emulation=packets", "--set", "delay=1ms"]), 2, &["Docker"]);
     assert!(!image.desk.path("results").exists());
-    let said = run(&["--set", "case=kill", "--set", "faults.kind=rolling-restart"]);
-    let line = whole(&image.desk.stored("points.jsonl"));
+    let load = CONFIG.split("faults").next().expect("a config");
+    fs::write(image.desk.path("x.toml"), format!("{load}faults = [{{ at = '10ms', kind = 'rolling-restart' }}]"))
+        .expect("written");
+    let said = run(&[]);
     assert!(said.code == Some(0) && image.containers() == 0, "{said:?}");
+    let line = whole(&image.desk.stored("points.jsonl"));
     assert!((0..3).all(|step| line["faults"][step]["stop"]["outcome"] == "exited"), "{line}");
 }
 

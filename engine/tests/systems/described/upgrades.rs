@@ -15,6 +15,7 @@ fn after_script(script: &str, keys: &str) -> String {
 }
 
 #[test]
+#[ignore = "long"]
 fn each_member_gets_the_new_setting_and_then_the_old_one() {
     let description =
         after_script("echo {size} >>{here}/starts-{id}", "upgrade = ['sh', '-c', 'echo {size} >>{here}/upgrades']");

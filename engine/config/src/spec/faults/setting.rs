@@ -10,6 +10,9 @@ use crate::spec::parsing::error::Complaint;
 use crate::spec::parsing::tables::{List, Row, keys_of_list};
 use crate::spec::settings::point::Point;
 
+/// Some systems commit to a new version only after its last member is back. etcd checks for that every four seconds.
+const ROLLBACK_DELAY: Duration = Duration::from_secs(10);
+
 /// A `[[faults]]` table at one point, with one value for each key.
 pub(super) struct Setting<'a> {
     pub(super) row: &'a Row,
@@ -25,8 +28,11 @@ impl Setting<'_> {
         let passes = if self.row.get(&ROLLBACK) == Some(true) { 2 } else { 1 };
         (0..if fault.kind.is_rolling() { passes * replicas } else { times }).map(move |nth| {
             let mut fault = Fault { at: fault.at + every * nth, ..fault };
-            if let FaultKind::RollingRestart { is_rollback, .. } = &mut fault.kind {
+            if let FaultKind::RollingRestart { is_rollback, wait, .. } = &mut fault.kind {
                 *is_rollback = nth >= replicas;
+                if nth == replicas {
+                    *wait = ROLLBACK_DELAY.max(*wait);
+                }
             }
             fault
         })
@@ -148,7 +154,7 @@ keys_of_list! { "faults":
     BETWEEN = axis("between", key::duration(Duration::ZERO, HOUR), "1s",
         "the time from the recovery of one replica to the stop of the next; by default 1s");
     ROLLBACK = axis("rollback", Kind::Switch, "true",
-        "true to restart each replica a second time, with the build that it had before");
+        "true to restart each replica a second time, with the build that it had before; that begins 10 s after the upgrade, or `between` if that is longer");
     EVERY = axis("every", key::duration(MILLISECOND, DAY), "5s",
         "the interval between repetitions, from start to start");
     TIMES = axis("times", key::count(2, 1000), "3",

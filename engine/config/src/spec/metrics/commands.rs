@@ -7,7 +7,7 @@ use serde_json::Value as Json;
 use super::kind::{Needs, ResultKind, Table};
 use super::metric::Scale::{Bytes, Number, PerSecond, Percent, Share, Time, Times};
 use super::metric::{Metric, ON_REQUEST, less, more};
-use super::{operations, phases};
+use super::operations;
 use crate::fault_kinds::{FaultEffect, FaultInfo, FaultName};
 use crate::installed::Installed;
 
@@ -92,8 +92,23 @@ const FAULT_TABLES: &[Table] = &[
         needs: Needs::Faults,
         metrics: FAULTS,
     },
-    phases::TABLE,
+    BY_PHASE,
 ];
+
+pub(super) const BY_PHASE: Table = Table {
+    section: "timeline",
+    title: "By phase",
+    legend: &[],
+    needs: Needs::Faults,
+    metrics: &[
+        less("before.p50", "/phases/before/response_ns/p50", Time, "median latency before the first fault"),
+        less("before.p99", "/phases/before/response_ns/p99", Time, "99th percentile latency before the first fault"),
+        less("during.p50", "/phases/during/response_ns/p50", Time, "median latency during the faults"),
+        less("during.p99", "/phases/during/response_ns/p99", Time, "99th percentile latency during the faults"),
+        less("after.p50", "/phases/after/response_ns/p50", Time, "median latency after the last fault"),
+        less("after.p99", "/phases/after/response_ns/p99", Time, "99th percentile latency after the last fault"),
+    ],
+};
 
 #[rustfmt::skip]
 const RESULTS: &[Metric] = &[

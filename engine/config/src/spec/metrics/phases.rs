@@ -1,24 +1,8 @@
 //! Metrics of the time before, during and after the faults, such as `before.p99`. A phase is stored in the form of a whole line.
 
-use super::kind::{Needs, Table};
-use super::metric::Scale::Time;
+use super::commands::BY_PHASE;
 use super::metric::{Metric, interned, less};
 use super::quantiles::PHASE_PLACE;
-
-pub(super) const TABLE: Table = Table {
-    section: "timeline",
-    title: "By phase",
-    legend: &[],
-    needs: Needs::Faults,
-    metrics: &[
-        less("before.p50", "/phases/before/response_ns/p50", Time, "median latency before the first fault"),
-        less("before.p99", "/phases/before/response_ns/p99", Time, "99th percentile latency before the first fault"),
-        less("during.p50", "/phases/during/response_ns/p50", Time, "median latency during the faults"),
-        less("during.p99", "/phases/during/response_ns/p99", Time, "99th percentile latency during the faults"),
-        less("after.p50", "/phases/after/response_ns/p50", Time, "median latency after the last fault"),
-        less("after.p99", "/phases/after/response_ns/p99", Time, "99th percentile latency after the last fault"),
-    ],
-};
 
 /// The name of each phase, with its words in a definition.
 const PHASES: [(&str, &str); 3] =
@@ -36,7 +20,7 @@ impl Metric {
         }
         let name = format!("{phase}.{}", whole.name);
         let in_phase = |place: &str| interned(format!("{PHASE_PLACE}{phase}{place}"));
-        TABLE.metrics.iter().copied().find(|listed| listed.name == name).or_else(|| {
+        BY_PHASE.metrics.iter().copied().find(|listed| listed.name == name).or_else(|| {
             let definition = interned(format!("{} {words}", whole.definition));
             let mut metric = less(interned(name), in_phase(whole.place), whole.scale, definition);
             metric.second_place = whole.second_place.map(in_phase);

@@ -31,7 +31,9 @@ pub(super) const PHASE_PLACE: &str = "/phases/";
 
 /// Returns the place of a phase, and a place within it. Any other place is within the whole line.
 pub(super) fn split_phase(place: &str) -> (&str, &str) {
-    place.split_at(place.strip_prefix(PHASE_PLACE).and_then(|rest| rest.find('/')).map_or(0, |end| PHASE_PLACE.len() + end))
+    place.split_at(
+        place.strip_prefix(PHASE_PLACE).and_then(|rest| rest.find('/')).map_or(0, |end| PHASE_PLACE.len() + end),
+    )
 }
 
 /// Splits a place such as `/response_ns/p99_9` into that of the times and the percent.
