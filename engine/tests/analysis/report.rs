@@ -121,7 +121,7 @@ fn events_are_marked_at_their_time() {
     let report = report(&[&ran.finished.dir]);
     let [figure] = &section(&report, "timeline").charts[..] else { panic!("one metric") };
     assert_eq!(names(figure), ["raft", "zab"]);
-    let ([throughput, p99], []) = figure.charts.as_chunks::<2>() else { panic!("two plots of two rows") };
+    let ([throughput, p99, waits], []) = figure.charts.as_chunks::<2>() else { panic!("three plots of two rows") };
     let expected: Vec<(f64, String)> = lines(&ran.finished.dir)
         .iter()
         .flat_map(|line| line["events"].as_array().cloned().unwrap_or_default())
@@ -129,7 +129,7 @@ fn events_are_marked_at_their_time() {
         .map(|event| (event["at_ns"].as_f64().expect("a time") / 1e9, event["kind"].to_string()))
         .collect();
     assert!(expected.iter().any(|(_, kind)| kind == "\"killed\"") && expected.len() >= 6, "{expected:?}");
-    for rows in [throughput, p99] {
+    for rows in [throughput, p99, waits] {
         let marks: Vec<_> = rows.iter().flat_map(|row| &row.marks).collect();
         assert_eq!(marks.len(), expected.len());
         assert!(expected.iter().all(|(at, _)| marks.iter().any(|mark| exactly(mark.x, *at))));

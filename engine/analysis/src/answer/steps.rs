@@ -8,6 +8,7 @@ use quorumbench_config::text::{thousands, time_text};
 use quorumbench_harness::cluster::{StopOutcome, StopReport};
 use quorumbench_harness::results::PointRecord;
 use serde::Serialize;
+use serde_json::Value as Json;
 
 use crate::lines::{Entry, Line};
 use crate::points::Group;
@@ -42,12 +43,13 @@ impl RollingRestart {
         let all = point.results.iter().map(steps).zip(&point.lines).filter(|(steps, _)| !steps.is_empty());
         let (steps, line) =
             all.min_by_key(|(steps, _)| Reverse(steps.iter().map(|step| step.longest_wait_ns).max()))?;
+        let mut settings = line["system"]["settings"].as_array().into_iter().flatten().filter_map(Json::as_str);
         let has_ended = steps.iter().all(|step| step.stop.back_after_ns.is_some());
         Some(Self {
             steps,
             p99_before_ns: Metric::known("before.p99").of(line),
             p99_after_ns: Metric::known("after.p99").of(line).filter(|_| has_ended),
-            is_upgrade: point.results[0].axes.keys().any(|axis| axis.ends_with("_upgrade_to")),
+            is_upgrade: settings.any(|setting| setting.starts_with("upgraded to ")),
             repetitions: point.results.len(),
         })
     }

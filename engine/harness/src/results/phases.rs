@@ -114,7 +114,9 @@ impl PhaseLine {
         let completed: u64 = bins.iter().map(|bin| u64::from(bin.completed)).sum();
         let response = timeline.times.sum(slices.clone());
         let commands = response.len() + shed;
-        let operations = operations.map(|operations| {
+        // If all commands were given up, their times are no latencies.
+        let is_void = errors > 0 && errors >= response.len();
+        let operations = operations.filter(|_| !is_void).map(|operations| {
             let mut kinds: Vec<_> = timeline.by_kind.iter().map(|(&kind, it)| (kind, it.sum(slices.clone()))).collect();
             let usual = kinds.iter().fold(response.clone(), |rest, (_, times)| rest - times);
             kinds.push((operations.usual(), usual));
@@ -130,10 +132,10 @@ impl PhaseLine {
             failed_attempts: count(&mut timeline.setbacks.failed_attempts()),
             shed,
             availability: (commands > 0).then(|| 1.0 - (errors + shed) as f64 / commands as f64),
-            response_ns: Percentiles::from(&response),
+            response_ns: if is_void { Percentiles::default() } else { Percentiles::from(&response) },
             histograms: PhaseHistograms { response: encode_histogram(&response) },
             operations,
-            regions: Some(PhaseParts::of(regions)).filter(|regions| !regions.each.is_empty()),
+            regions: Some(PhaseParts::of(regions)).filter(|regions| !is_void && !regions.each.is_empty()),
         }
     }
 }

@@ -63,10 +63,8 @@ pub use client_host::clients;
 use clients::ClientThreads;
 use hosted_clients::HostedClients;
 pub(crate) use members::check_members;
-use members::{Drivers, StartedMembers, THROUGH_DRIVER};
+use members::{Drivers, DriversReading, StartedMembers, THROUGH_DRIVER};
 pub use members::{keeper, try_hosts};
-use readings::MembersReading;
-use rolling::RollingRestart;
 use service::Service;
 pub use sharing::SharedClusters;
 use sharing::WarmCluster;
@@ -125,6 +123,31 @@ pub(crate) struct SystemCluster {
     /// The start of the wait for deposed leaders, which reading back and cleaning up share.
     awaits_step_down_since: Option<Instant>,
     network: Network,
+}
+
+struct MembersReading {
+    cpu_ns: Vec<u64>,
+    drivers: Option<DriversReading>,
+    /// The endpoint that leads, and the one that stands for the leader if none does.
+    leader: Option<usize>,
+    elected: Option<usize>,
+}
+
+#[derive(Default)]
+struct RollingRestart {
+    /// True if stopped members return with the build of the upgrade.
+    is_upgrade: bool,
+    /// The start of the commands of `upgrade`, while they run.
+    preparing_since: Option<Instant>,
+    returning: Option<Returning>,
+}
+
+/// A restarted member that is not back yet.
+struct Returning {
+    member: usize,
+    restarted_at: Nanos,
+    /// Its applied index, and the time at which that last grew.
+    progress: (u64, Instant),
 }
 
 /// The members of an earlier point, or the id for new keys and folders.

@@ -7,17 +7,9 @@ use quorumbench_harness::cluster::reports::node_report::{NodeReport, Usage};
 use quorumbench_harness::cluster::reports::system::{MemberRecords, SystemReport};
 
 use super::board::SILENT;
-use super::members::{Drivers, DriversReading};
+use super::members::Drivers;
 use super::service::Service;
-use super::{SystemCluster, removal};
-
-pub(super) struct MembersReading {
-    cpu_ns: Vec<u64>,
-    drivers: Option<DriversReading>,
-    /// The endpoint that leads, and the one that stands for the leader if none does.
-    leader: Option<usize>,
-    elected: Option<usize>,
-}
+use super::{MembersReading, SystemCluster, removal};
 
 impl SystemCluster {
     /// Takes the readings that are due.

@@ -8,26 +8,9 @@ use quorumbench_protocols::Nanos;
 
 use super::formation::setup_of;
 use super::members::StartedMembers;
-use super::{START_PATIENCE, SystemCluster};
+use super::{Returning, START_PATIENCE, SystemCluster};
 use crate::adapter::SystemSettings;
 use crate::upgrade::Build;
-
-#[derive(Default)]
-pub(super) struct RollingRestart {
-    /// True if stopped members return with the build of the upgrade.
-    pub(super) is_upgrade: bool,
-    /// The start of the commands of `upgrade`, while they run.
-    preparing_since: Option<Instant>,
-    returning: Option<Returning>,
-}
-
-/// A restarted member that is not back yet.
-struct Returning {
-    member: usize,
-    restarted_at: Nanos,
-    /// Its applied index, and the time at which that last grew.
-    progress: (u64, Instant),
-}
 
 impl SystemCluster {
     /// Runs the commands of `upgrade` of the build that members are to get. Returns whether they have succeeded.

@@ -9,6 +9,7 @@
 use std::collections::BTreeSet;
 use std::ops::Range;
 
+use quorumbench_config::fault_kinds::{FaultEffect, Target};
 use quorumbench_config::sorting::SharedSort;
 use quorumbench_config::spec::{Arrival, Fault, FaultKind, Point};
 use quorumbench_node::measure::{BIN_NS, Disturbance, Effect, MIN_WAIT_NS, Outage, SLICE_NS, Stream, Timeline, Window};
@@ -181,7 +182,13 @@ impl Evidence<'_> {
         let in_window = |at: Nanos| at.saturating_since(self.window.from).min(self.window.length_ns());
         let of_clients = self.timeline.waits.iter();
         let times: Vec<_> = of_clients.clone().map(|it| in_window(it.during.start)..in_window(it.during.end)).collect();
-        let partial = affected.partial_outages(&times).into_iter().map(|during| Wait { stream: None, during });
+        // The commands that a dead client would have sent count as failed, but no replica has refused them.
+        let kills_client =
+            |fault: &Fault| fault.target == Target::Client && fault.kind.info().effect == FaultEffect::Crash;
+        let deaths = (0..self.faults.len()).filter(|&index| kills_client(&self.done[index].0));
+        let death_ns = deaths.filter_map(|index| self.start(index)).min().unwrap_or(u64::MAX);
+        let partial = affected.partial_outages(&times).into_iter().filter(|during| during.end <= death_ns);
+        let partial = partial.map(|during| Wait { stream: None, during });
         let waits = of_clients.zip(times).map(|(wait, during)| Wait { stream: Some(wait.stream), during });
         waits.filter(|wait| !affected.is_steady(&wait.during)).chain(partial).collect()
     }
