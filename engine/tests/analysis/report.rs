@@ -138,7 +138,7 @@ fn events_are_marked_at_their_time() {
     assert_eq!(throughput.iter().map(|series| series.dots.len()).collect::<Vec<_>>(), [5 * 20, 5 * 20]);
     assert!(p99.iter().all(|row| row.series.len() == 2), "the outage breaks each line");
     // A table has the outcome of each fault.
-    let [table] = &section(&report, "faults").tables[..] else { panic!("one table") };
+    let [table, _phases] = &section(&report, "faults").tables[..] else { panic!("two tables") };
     let gaps: Vec<Option<f64>> = table.rows.iter().map(|row| row.cells[0].value).collect();
     let stored: Vec<Option<f64>> = ["raft", "zab"]
         .iter()
