@@ -135,7 +135,7 @@ fn lost_writes_are_errors_and_no_outage(store: &Store) {
 fn the_upgrade_stops_at_the_first_member(store: &Store) {
     let (said, line) = store.upgrade();
     assert!(said.code == Some(1) && said.err.contains("cannot read the log of version 1"), "{said:?}");
-    assert!(said.out.contains("not tested: whether the members accepted"), "{said:?}");
+    assert!(said.out.contains("cannot see whether the members accepted"), "{said:?}");
     assert!(codes(&line).contains(&"partial") && line["faults"][1]["at_ns"].is_null(), "{line}");
 }
 

@@ -84,7 +84,7 @@ impl RollingRestart {
             });
         }
         notes.extend(self.is_upgrade.then(|| {
-            "not tested: whether the members accepted each change, and whether the new build replicates and syncs"
+            "the run cannot see whether the members accepted each change, or whether the new build replicates and syncs"
                 .into()
         }));
         notes.extend((self.repetitions > 1).then(|| format!("the worst of {} repetitions", self.repetitions)));
