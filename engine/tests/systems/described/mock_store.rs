@@ -294,8 +294,8 @@ fn put(key: &str, value: &str) -> Option<String> {
     }
     // Followers without a vote get nothing, and some new builds drop what an old leader sends.
     let is_dropped = !has("drops-old-entries") && fs::exists(shared("mixed")).is_ok_and(|is_mixed| is_mixed);
-    if !lacks_voters && !is_dropped {
-        append(&shared("log"), &format!("{key} {value}\n"));
+    if !lacks_voters {
+        append(&shared("log"), &format!("{} {value}\n", if is_dropped { "dropped" } else { key }));
     }
     let old = state.values.insert(key.into(), if has("wrong-value") { "other" } else { value }.into());
     if has("lagging") && is_third_key {

@@ -276,7 +276,7 @@ mod tests {
     fn the_demotion_of_a_deposed_leader_belongs_to_its_election_and_another_stall_is_a_fault_of_its_own() {
         let mut system = cluster(&[], &[2000]);
         system.elections[1].contested_until = Nanos(12_000 * MS);
-        assert_eq!(faults(&system, &[(12_200, 12_500), (16_000, 16_700)], &[]), [(300, Some(300), 0), (700, None, 0)]);
+        assert_eq!(faults(&system, &[(12_200, 12_500), (16_000, 16_700)], &[]), [(300, None, 0), (700, None, 0)]);
     }
 
     #[test]

@@ -107,7 +107,8 @@ impl Affected<'_> {
             while let Some(&next) = failures.peek() {
                 let from_ns = (last.due_ns / BIN_NS + 1) * BIN_NS;
                 let served = self.due(from_ns..next.due_ns / BIN_NS * BIN_NS);
-                if served > MAX_FAILURE_GAPS * (due / failed).clamp(1, MAX_COMMANDS_PER_FAILURE) {
+                // The mean gap is rounded up, or a chance pause would split a long outage.
+                if served > MAX_FAILURE_GAPS * (due / failed + 1).min(MAX_COMMANDS_PER_FAILURE) {
                     break;
                 }
                 due += self.due(from_ns..next.due_ns + 1);
