@@ -8,7 +8,7 @@ use toml::de::{DeTable, DeValue};
 /// Returns whether the value at this path of a config or a description may hold a login.
 pub(crate) fn may_hold_login(path: &[&str]) -> bool {
     match path {
-        ["settings" | "lists", ..] => false,
+        ["settings" | "lists" | "gossip", ..] => false,
         // Client libraries take a whole connection string in its place.
         [.., "database"] => true,
         _ => path.iter().any(|name| is_login_key(name)),
