@@ -5,7 +5,8 @@ use quorumbench_transports::{Options, Transport};
 
 use crate::harness::{Cluster, UnderTest, patient, payload, transmit, until};
 
-const BACKLOG: u64 = 24;
+/// Half of it is twice the chunks that a connection can fill in one turn, ahead of a control frame that has arrived meanwhile.
+const BACKLOG: u64 = 64;
 
 pub(crate) fn a_control_frame_overtakes_a_backlog_in_both_directions<S: UnderTest>() {
     let mut cluster = Cluster::new::<S>(2, &Options { link_bytes: 64 << 20, ..patient() });
