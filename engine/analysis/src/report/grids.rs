@@ -1,5 +1,7 @@
 //! Tables with shaded cells: protocols side by side, and sweeps over two axes.
 
+use std::collections::BTreeMap;
+
 use quorumbench_config::sorting::SharedSort;
 use quorumbench_config::spec::metrics::{COMMANDS, Metric};
 use quorumbench_harness::results::WORLD;
@@ -104,12 +106,11 @@ fn of_group(group: &Group, metrics: &[&str], is: &dyn Fn(&Point) -> bool) -> Vec
 }
 
 fn heatmap(metric: Metric, name: &str, points: &[&Point], down: &Varied, across: &Varied) -> Table {
-    let at = |row: &str, column: &str| {
-        points.iter().find(|point| point.axis(&down.name) == row && point.axis(&across.name) == column)
-    };
+    let places: BTreeMap<_, _> =
+        points.iter().rev().map(|point| ((point.axis(&down.name), point.axis(&across.name)), point)).collect();
     let of_row = |value: &String| {
         let cell = |column: &String| {
-            let point = at(value, column);
+            let point = places.get(&(value.as_str(), column.as_str()));
             let grey = point.is_some_and(|point| !point.warned(None).is_empty());
             Cell { grey, ..Cell::of(point.and_then(|point| point.value(metric))) }
         };
