@@ -2,7 +2,7 @@
 //!
 //! Under load, a turn brings hundreds of frames whose headers differ only in a counter. The protocol checks the first against its
 //! state, as it would a single frame, and the others only have to match the first. Linux's generic receive offload treats TCP
-//! segments in the same way. Each slot keeps its own frame, record and log entry, so a burst changes nothing that others can see.
+//! segments in the same way. Each slot keeps its own frame, log entry and record on disk, so a burst changes nothing that others can see.
 
 use std::collections::VecDeque;
 use std::mem::offset_of;
@@ -15,8 +15,11 @@ use crate::log::{Entry, SlotLog};
 use crate::mutant::{Mutant, Switch};
 use crate::wire::{Frame, Head, Lsn, Payload};
 
-/// The increase of each of a header's words from one slot to the next.
+/// The increase of each of a header's words from one slot to the next: 0 or 1.
 pub(crate) type Steps = [u64; 6];
+
+/// The size of a batch from which a record of its own is cheaper than a copy.
+const MAX_PACKED_BYTES: usize = 1024;
 
 /// The first batches of a queue, which go into consecutive slots.
 pub(crate) struct Burst<'a, Q> {
@@ -106,6 +109,10 @@ impl<Q: Batches> Burst<'_, Q> {
     /// Queues a record of each slot, numbered from `first` on.
     #[inline(always)]
     pub(crate) fn record(&self, first: Lsn, out: &mut Outbox) {
+        if let Some(pack) = out.pack_records.filter(|_| self.queue.peek(0).len() < MAX_PACKED_BYTES) {
+            let bodies = &mut (0..self.len).map(|index| self.queue.peek(index));
+            return pack(first, &self.head, self.steps, bodies, &mut out.records);
+        }
         // A driver that merges records reads only the number of the last one.
         let skipped = if out.merges_records { self.len - 1 } else { 0 };
         for index in skipped..self.len {

@@ -177,6 +177,14 @@ pub trait Protocol: Sized {
         false
     }
 
+    /// Takes the news that the driver begins a snapshot of `slot`, whose [`Input::Snapshot`] comes some turns later. Returns
+    /// whether the protocol can take that input without [keeping its log](Self::keep_log_after) until then.
+    ///
+    /// The built-in protocols mark this place in their journals, so they need not record again the slots that come meanwhile.
+    fn begin_snapshot(&mut self, _slot: Slot, _out: &mut Outbox) -> bool {
+        false
+    }
+
     /// Size of the log that this node keeps in memory; zero if it keeps none. A driver can step an [`Input::Snapshot`] to
     /// reduce it.
     fn kept(&self) -> LogSize {
@@ -446,7 +454,14 @@ pub struct Outbox {
     /// Set by a driver without a disk, which reads only the last record's number. A slot may then raise that number instead of
     /// adding a record, and a record may skip the numbers of the slots before it.
     pub merges_records: bool,
+    /// Set by a driver whose log takes the records of many small slots as one. Only the built-in protocols call it.
+    #[doc(hidden)]
+    pub pack_records: Option<PackRecords>,
 }
+
+/// Appends records for consecutive slots with these bodies. It gets the number and the head of the first slot's record, and the
+/// increase of each of the head's words from one slot to the next, which is 0 or 1.
+type PackRecords = fn(Lsn, &Head, [u64; 6], &mut dyn ExactSizeIterator<Item = &Payload>, &mut Vec<Record>);
 
 impl Outbox {
     /// Queues one frame of `head` and `body` for all recipients in `to`.
@@ -501,6 +516,35 @@ pub struct Record {
     pub head: Head,
     /// The payload of the recorded frame.
     pub body: Payload,
+}
+
+/// What the record of a snapshot holds. A node's own snapshot has two records, and its journal goes on between them.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum SnapshotStage {
+    /// The whole snapshot. No later record is durable before it.
+    Whole = 0,
+    /// The place in the journal at which the snapshot was begun. It has no body.
+    Begun = 1,
+    /// The body of the snapshot that was begun last. Earlier records hold the same state, so the driver may report this one as
+    /// durable before it has stored the body, if it holds back [`Outbox::release`] until then. After a crash, the body may be empty.
+    Finished = 2,
+}
+
+impl SnapshotStage {
+    /// Returns the stage of a record; `None` unless it is of the kind `snapshot`.
+    #[inline]
+    pub fn of(head: &Head, snapshot: Option<u8>) -> Option<Self> {
+        (Some(head.kind) == snapshot).then_some(match head.reserved {
+            1 => Self::Begun,
+            2 => Self::Finished,
+            _ => Self::Whole,
+        })
+    }
+
+    /// Returns `head` with this stage.
+    pub fn mark(self, head: Head) -> Head {
+        Head { reserved: self as u32, ..head }
+    }
 }
 
 /// A slot whose content is final. Ordered protocols deliver every slot once, in order, without gaps; a snapshot stands

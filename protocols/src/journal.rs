@@ -4,7 +4,7 @@
 use std::collections::VecDeque;
 
 use crate::burst::{Batches, Burst};
-use crate::io::{Config, Outbox, Record};
+use crate::io::{Config, Outbox, Record, SnapshotStage};
 use crate::mutant::{Mutant, Switch};
 use crate::wire::{Head, Lsn, Malformed, Payload, Slot, reject};
 
@@ -112,9 +112,10 @@ impl Journal {
     }
 
     /// Checks that a record read after a crash follows the last one or begins the journal, which only the very first
-    /// record or one of kind `snapshot` may do.
+    /// record or a whole snapshot may do.
     pub(crate) fn continues(&self, record: &Record, snapshot: u8) -> Result<(), Malformed> {
-        let begins = self.last == Lsn::ZERO && record.head.kind == snapshot;
+        let begins =
+            self.last == Lsn::ZERO && SnapshotStage::of(&record.head, Some(snapshot)) == Some(SnapshotStage::Whole);
         reject(record.lsn != self.last + 1 && !begins, "the journal has a gap")
             .map_err(|what| Malformed { kind: record.head.kind, what })
     }

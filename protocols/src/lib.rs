@@ -105,7 +105,7 @@ pub mod zab;
 pub use feature::Feature;
 pub use io::{
     Change, Config, Deliver, Delivery, DeliveryKind, Input, Leadership, Outbox, Protocol, ReadAnswer, ReadMode,
-    ReadOutcome, Record, Refusal, Snapshot, Transmit,
+    ReadOutcome, Record, Refusal, Snapshot, SnapshotStage, Transmit,
 };
 pub use log::LogSize;
 pub use prng::Prng;

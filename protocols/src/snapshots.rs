@@ -1,13 +1,13 @@
 //! A node's last snapshot, and the points up to which it trims its journal and its log.
 
-use crate::io::{Config, Deliver, DeliveryKind, Outbox, Snapshot};
+use crate::io::{Config, Deliver, DeliveryKind, Outbox, Record, Snapshot, SnapshotStage};
 use crate::journal::Journal;
 use crate::log::SlotLog;
 use crate::mutant::Mutant;
 use crate::settings::Settings;
 use crate::transfer::{Part, Transfer};
 use crate::window::MAX_WINDOWS_SENT;
-use crate::wire::{Head, Lsn, NodeId, Payload, Slot};
+use crate::wire::{Head, Lsn, Malformed, NodeId, Payload, Slot};
 
 /// The last snapshot, taken here or received.
 #[derive(Clone, Debug, Default)]
@@ -15,6 +15,8 @@ pub(crate) struct Snapshots {
     last: Option<Snapshot>,
     /// The part of the journal to release once the snapshot is durable; `None` if it is.
     cut: Option<Cut>,
+    /// The snapshot whose state the driver has yet to bring.
+    begun: Option<Begun>,
     /// The last slot in a durable snapshot.
     covered: Slot,
     /// Nodes that get a snapshot, or the slots after it.
@@ -46,6 +48,15 @@ struct Receiver {
     max_lag: u64,
 }
 
+/// A snapshot that has its place in the journal.
+#[derive(Clone, Debug)]
+struct Begun {
+    /// Its body has only the protocol's own bytes.
+    snapshot: Snapshot,
+    head: Head,
+    lsn: Lsn,
+}
+
 /// A release of records: nothing before `from` is needed once everything up to `until` is durable.
 #[derive(Clone, Copy, Debug)]
 struct Cut {
@@ -75,14 +86,53 @@ impl Snapshots {
     }
 
     /// The stamp for a new snapshot of `slot` with `len` bytes, or `None` if it cannot be taken. The slot must be in the
-    /// `log`, `delivered` and newer than the last snapshot. The bytes must fit in a record, and there must be some,
-    /// because an empty snapshot cannot be sent.
+    /// `log`, `delivered` and newer than the last snapshot.
     pub(crate) fn stamp(&self, log: &SlotLog, delivered: Slot, slot: Slot, len: usize) -> Option<u64> {
-        let fits = u32::try_from(len).is_ok_and(|len| len > 0);
-        log.stamp(slot).filter(|_| fits && slot > Slot::ZERO && slot <= delivered && self.takes(slot))
+        log.stamp(slot).filter(|_| fits(len) && slot > Slot::ZERO && slot <= delivered && self.takes(slot))
     }
 
-    /// Records a snapshot, followed by `later`: everything else that the node must remember. Earlier records can then
+    /// The stamp for a snapshot of `slot` that may begin now.
+    pub(crate) fn stamp_to_begin(&self, log: &SlotLog, delivered: Slot, slot: Slot) -> Option<u64> {
+        self.stamp(log, delivered, slot, 1)
+    }
+
+    pub(crate) fn has_begun(&self, slot: Slot) -> bool {
+        self.begun.as_ref().is_some_and(|begun| begun.snapshot.slot == slot)
+    }
+
+    /// Records the beginning of a snapshot whose state is not known yet, followed by `later`: everything else that the node
+    /// must remember now.
+    #[cold]
+    pub(crate) fn begin(
+        &mut self,
+        snapshot: Snapshot,
+        head: Head,
+        later: impl IntoIterator<Item = (Head, Payload)>,
+        journal: &mut Journal,
+        out: &mut Outbox,
+    ) {
+        let lsn = journal.record_other(SnapshotStage::Begun.mark(head), Payload::EMPTY, out);
+        for (head, body) in later {
+            journal.record_other(head, body, out);
+        }
+        self.begun = Some(Begun { snapshot, head, lsn });
+    }
+
+    /// Records the `state` of the snapshot that was begun for `slot`. The records before its beginning can then be released.
+    #[cold]
+    pub(crate) fn finish(&mut self, slot: Slot, state: &Payload, journal: &mut Journal, out: &mut Outbox) {
+        let Some(Begun { mut snapshot, head, lsn }) = self.begun.take_if(|begun| begun.snapshot.slot == slot) else {
+            return;
+        };
+        snapshot.body = snapshot.body.pieces().iter().chain(state.pieces()).cloned().collect();
+        if self.takes(slot) && fits(snapshot.body.len()) {
+            let until = journal.record_other(SnapshotStage::Finished.mark(head), snapshot.body.clone(), out);
+            self.cut = Some(Cut { from: lsn, until });
+            self.last = Some(snapshot);
+        }
+    }
+
+    /// Records a whole snapshot, followed by `later`: everything else that the node must remember. Earlier records can then
     /// be released. `later` covers only the slots that were in flight at the snapshot, or came while it was taken.
     /// Returns the snapshot's record.
     #[cold]
@@ -211,6 +261,38 @@ impl Snapshots {
         });
         self.receivers.iter().map(|receiver| receiver.has).min().unwrap_or(delivered)
     }
+}
+
+/// Returns whether a snapshot fits in a record. It must have some bytes, because an empty one cannot be sent.
+fn fits(len: usize) -> bool {
+    u32::try_from(len).is_ok_and(|len| len > 0)
+}
+
+/// Passes a journal's records to `replay`. A snapshot that was finished appears as a whole one, at the place of its beginning.
+/// The other records of the kind `snapshot` that are not [whole](is_whole) mean nothing.
+pub(crate) fn replay_joined(
+    records: &[Record],
+    snapshot: u8,
+    mut replay: impl FnMut(&Record) -> Result<(), Malformed>,
+) -> Result<(), Malformed> {
+    let stage = |record: &Record| SnapshotStage::of(&record.head, Some(snapshot));
+    for (at, record) in records.iter().enumerate() {
+        if stage(record) == Some(SnapshotStage::Begun)
+            && let Some(next) = records[at + 1..].iter().find(|next| stage(next).is_some())
+            && stage(next) == Some(SnapshotStage::Finished)
+            && !next.body.is_empty()
+        {
+            replay(&Record { lsn: record.lsn, head: SnapshotStage::Whole.mark(next.head), body: next.body.clone() })?;
+        } else {
+            replay(record)?;
+        }
+    }
+    Ok(())
+}
+
+/// Returns whether the record of a snapshot holds all of it.
+pub(crate) fn is_whole(record: &Record) -> bool {
+    SnapshotStage::of(&record.head, Some(record.head.kind)) == Some(SnapshotStage::Whole)
 }
 
 #[cfg(test)]

@@ -7,7 +7,7 @@ from dataclasses import dataclass, field
 from functools import cache
 
 from . import SECOND, US, Failure
-from .capture import BATCH_HEAD, HEAD, MIN_FOREIGN_KIND, BatchId
+from .capture import BATCH_HEAD, MIN_FOREIGN_KIND, BatchId
 
 COMMAND = ['strace', '-f', '-ttt', '-T', '-Y', '-y', '-xx', '-s', '65536']
 
@@ -122,14 +122,34 @@ def durable_moments(threads, clients):
 
 def batches_in(data, clients):
     """Yields the batches in bytes that were written to a log."""
-    for client in clients:
-        for match in re.finditer(b'(?=%s)' % re.escape(struct.pack('<I', client)), data):
-            start = match.start()
-            if HEAD.size <= start <= len(data) - BATCH_HEAD.size:
-                body_bytes, kind, group, *_ = HEAD.unpack_from(data, start - HEAD.size)
-                _, commands, sequence = BATCH_HEAD.unpack_from(data, start)
-                if kind < MIN_FOREIGN_KIND and commands and MIN_BATCH_BYTES + MIN_COMMAND_BYTES * commands <= body_bytes:
-                    yield BatchId(client, group, sequence)
+    for kind, group, body in records_in(data):
+        if kind < MIN_FOREIGN_KIND and len(body) >= MIN_BATCH_BYTES:
+            client, commands, sequence = BATCH_HEAD.unpack_from(body)
+            if client in clients and commands and MIN_BATCH_BYTES + MIN_COMMAND_BYTES * commands <= len(body):
+                yield BatchId(client, group, sequence)
+
+
+def records_in(data):
+    """Yields the kind, the group and the body of each record in a write. `wal/records.rs` describes the format."""
+    start = data.find(WRITE_MAGIC)
+    if not 0 <= start <= len(data) - WRITE_HEADER.size - 1 - RECORD_HEAD.size or data[start + WRITE_HEADER.size] != WHOLE_HEAD:
+        return
+    [count] = WRITE_HEADER.unpack_from(data, start)
+    at = start + WRITE_HEADER.size
+    for _ in range(count):
+        if at >= len(data) or data[at] == WHOLE_HEAD and at + RECORD_HEAD.size >= len(data):
+            return
+        tag = data[at]
+        at += 1
+        if tag == WHOLE_HEAD:
+            body_bytes, kind, group, stage = RECORD_HEAD.unpack_from(data, at)
+            at += RECORD_HEAD.size
+        elif tag & NEW_LENGTH:
+            body_bytes = int.from_bytes(data[at:at + 4], 'little')
+            at += 4
+        if stage != FINISHED_SNAPSHOT:
+            yield kind, group, data[at:at + body_bytes]
+            at += body_bytes
 
 
 @cache
@@ -158,5 +178,12 @@ ALLOCATOR_CALLS = ('brk', 'madvise', 'mmap', 'mprotect', 'munmap')
 FUTEX = re.compile(r'futex\((\w+), FUTEX_([^,]+), (\d+)')
 # The state of a contended mutex of Rust's standard library.
 CONTENDED = '2'
+WRITE_MAGIC = b'QBba'
+WRITE_HEADER = struct.Struct('<32xI28x')
+RECORD_HEAD = struct.Struct('<IBxH4xI48x')
+WHOLE_HEAD = 0
+NEW_LENGTH = 0x40
+# The body of such a record has its own file.
+FINISHED_SNAPSHOT = 2
 MIN_BATCH_BYTES = 24
 MIN_COMMAND_BYTES = 4

@@ -63,13 +63,21 @@ impl Gather {
     }
 
     /// Adds bytes that belong to no frame: a hello, a record's header, or padding.
+    #[inline(always)]
     pub fn append(&mut self, bytes: &[u8]) {
         self.staged.extend_from_slice(bytes);
         self.bytes += bytes.len();
     }
 
+    /// Returns the bytes before the first payload that is held.
+    pub(crate) fn front_mut(&mut self) -> &mut [u8] {
+        let len = self.held.first().map_or(self.staged.len(), |held| held.at);
+        &mut self.staged[..len]
+    }
+
     /// Adds a payload without a head: pieces of fewer than `threshold` bytes are copied, the others held. Returns how
     /// many bytes it copied.
+    #[inline]
     pub fn append_payload(&mut self, body: &Payload, threshold: usize) -> usize {
         let mut copied = 0;
         if body.is_empty() {

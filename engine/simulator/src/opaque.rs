@@ -121,6 +121,10 @@ impl<P: Protocol> Protocol for Opaque<P> {
         self.protocol.wants_snapshot()
     }
 
+    fn begin_snapshot(&mut self, slot: Slot, out: &mut Outbox) -> bool {
+        self.protocol.begin_snapshot(slot, out)
+    }
+
     fn keep_log_after(&mut self, slot: Option<Slot>) -> bool {
         self.protocol.keep_log_after(slot)
     }

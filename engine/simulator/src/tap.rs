@@ -228,6 +228,13 @@ impl<P: Protocol> Protocol for Tap<P> {
         self.protocol.wants_snapshot()
     }
 
+    fn begin_snapshot(&mut self, slot: Slot, out: &mut Outbox) -> bool {
+        let before = Lengths::of(out);
+        let has_begun = self.protocol.begin_snapshot(slot, out);
+        self.observe(before, out);
+        has_begun
+    }
+
     fn keep_log_after(&mut self, slot: Option<Slot>) -> bool {
         self.protocol.keep_log_after(slot)
     }

@@ -475,7 +475,7 @@ impl<P: CheckedProtocol> World<P> {
         let Some(running) = replica.running() else { return };
         let mut records = std::mem::take(running.records());
         let release = running.take_release();
-        replica.disk.append(&mut records);
+        replica.disk.append(&mut records, P::SNAPSHOT_RECORD);
         if let Some(sync) = replica.disk.sync(self.now) {
             let event = if sync.fails && self.faults_enabled {
                 Event::SyncFailed(id, replica.incarnation)

@@ -9,7 +9,7 @@ use quorumbench_node::replica::wal::{
     FileError, FileWrite, FileWritten, Identity, Image, Options, Problem, Recovered, Wal, WalDurability, WalError,
     WalStats, read,
 };
-use quorumbench_protocols::{Head, Lsn, Nanos, NodeId, Payload, Prng, Record};
+use quorumbench_protocols::{Head, Lsn, Nanos, NodeId, Payload, Prng, Record, SnapshotStage};
 use quorumbench_testing::PATIENCE;
 use rustix::fs::{FileType, Mode};
 use tempfile::TempDir;
@@ -108,7 +108,7 @@ fn a_write_torn_at_any_byte_is_cut() {
         let (image, write, all) = with_one_under_way(len);
         assert_eq!(write.offset == 0, segment == 1);
         let bytes: Vec<u8> = write.bytes.runs(0).flatten().copied().collect();
-        let whole = (if segment == 1 { BLOCK } else { 0 }) + 64 + 64 + len + 64 + 40;
+        let whole = (if segment == 1 { BLOCK } else { 0 }) + 64 + 65 + len + 5 + 40;
         let step = if segment == 0 { 1 } else { 3 };
         for torn in (0..=bytes.len()).step_by(step) {
             let image =
@@ -441,6 +441,26 @@ fn nothing_behind_a_snapshot_is_durable_before_it_and_nobody_waits_for_its_file(
     fs::write(&named, &file).expect("a file");
     let (_, recovered) = Wal::open(options, IDENTITY).expect("a log");
     assert_same(&recovered.records, &all);
+}
+
+#[test]
+fn the_log_goes_on_beside_its_own_snapshot_and_is_not_released_before_the_file_is_complete() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let (options, _, _) = with_snapshot(dir.path());
+    let mut all: Vec<_> = (1..=4).map(|lsn| record(lsn, 100)).collect();
+    all[1].head = SnapshotStage::Begun.mark(Head { kind: 9, ..all[1].head });
+    all[2].head = SnapshotStage::Finished.mark(Head { kind: 9, ..all[2].head });
+    let mut wal = Wal::create(options, IDENTITY).expect("a new log");
+    let path = dir.path().join("snapshot-00000000000000000003.tmp");
+    rustix::fs::mknodat(rustix::fs::CWD, &path, FileType::Fifo, Mode::RUSR | Mode::WUSR, 0).expect("a pipe");
+    write(&mut wal, Nanos(1), &mut all[..3].to_vec());
+    wal.release(Lsn(2));
+    write(&mut wal, Nanos(2), &mut all[3..].to_vec());
+    assert!(wal.durable() == Lsn(4) && wal.is_writing_snapshot());
+    let crashed = Image::read(dir.path());
+    read_whole(path);
+    (all[2].head.body_len, all[2].body) = (0, Payload::EMPTY);
+    assert_same(&read(&crashed.expect("a log"), &IDENTITY).expect("a log").records, &all);
 }
 
 #[test]

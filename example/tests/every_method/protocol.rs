@@ -104,6 +104,10 @@ impl Protocol for Whole {
         self.tiny.wants_snapshot()
     }
 
+    fn begin_snapshot(&mut self, slot: Slot, out: &mut Outbox) -> bool {
+        self.tiny.begin_snapshot(slot, out)
+    }
+
     fn keep_log_after(&mut self, slot: Option<Slot>) -> bool {
         self.tiny.keep_log_after(slot)
     }

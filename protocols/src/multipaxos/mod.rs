@@ -48,6 +48,7 @@ use crate::mutant::Mutant;
 use crate::paxos::{Accepted, Ballot};
 use crate::reads::Reads;
 use crate::settings::{SettingError, Settings};
+use crate::snapshots::replay_joined;
 use crate::wire::{Frame, Head, Malformed, Nanos, NodeId, Payload, PeerSet, Recipients, Slot};
 
 /// A node of a Multi-Paxos cluster.
@@ -413,7 +414,7 @@ impl Protocol for MultiPaxos {
 
     fn recover(config: &Config, seed: u64, records: &[Record]) -> Result<Self, Malformed> {
         let mut paxos = Self::new(config, seed);
-        records.iter().try_for_each(|record| paxos.replica.replay(record))?;
+        replay_joined(records, message::SNAPSHOT, |record| paxos.replica.replay(record))?;
         paxos.replica.timer.recover();
         Ok(paxos)
     }
@@ -571,6 +572,10 @@ impl Protocol for MultiPaxos {
 
     fn wants_snapshot(&self) -> bool {
         self.replica.wants_snapshot()
+    }
+
+    fn begin_snapshot(&mut self, slot: Slot, out: &mut Outbox) -> bool {
+        self.replica.begin_snapshot(slot, out)
     }
 
     fn keep_log_after(&mut self, slot: Option<Slot>) -> bool {

@@ -5,7 +5,8 @@ use super::replica::Replica;
 use crate::io::{Outbox, Record, Snapshot};
 use crate::mutant::Mutant;
 use crate::paxos::{Accepted, Ballot};
-use crate::wire::{Frame, Malformed, Payload, Slot};
+use crate::snapshots::is_whole;
+use crate::wire::{Frame, Head, Malformed, Payload, Slot};
 
 impl Replica {
     /// Replays a record of this node's journal: a promise, an accepted value, which replaces an earlier one in the same
@@ -20,6 +21,7 @@ impl Replica {
                     self.promised = self.promised.max(ballot);
                 }
             }
+            SNAPSHOT if !is_whole(record) => {}
             SNAPSHOT => self.replay_snapshot(record).ok_or(malformed("the record is not a valid snapshot"))?,
             _ => self.replay_value(record)?,
         }
@@ -75,11 +77,21 @@ impl Replica {
         Some(())
     }
 
+    /// Begins a snapshot of `slot`, if one can be taken.
+    #[cold]
+    pub(super) fn begin_snapshot(&mut self, slot: Slot, out: &mut Outbox) -> bool {
+        let Some(stamp) = self.snapshots.stamp_to_begin(&self.log, self.delivered, slot) else { return false };
+        let snapshot = Snapshot { slot, stamp, body: Payload::EMPTY };
+        let (head, later) = (self.snapshot_head(&snapshot), self.records_after(slot));
+        self.snapshots.begin(snapshot, head, later, &mut self.journal, out);
+        true
+    }
+
     /// Takes the driver's state machine as of `slot`.
     #[cold]
-    pub(super) fn take_snapshot(&mut self, slot: Slot, body: &Payload, out: &mut Outbox) {
-        if let Some(stamp) = self.snapshots.stamp(&self.log, self.delivered, slot, body.len()) {
-            self.write_snapshot(Snapshot { slot, stamp, body: body.clone() }, out);
+    pub(super) fn take_snapshot(&mut self, slot: Slot, state: &Payload, out: &mut Outbox) {
+        if self.snapshots.has_begun(slot) || self.begin_snapshot(slot, out) {
+            self.snapshots.finish(slot, state, &mut self.journal, out);
         }
     }
 
@@ -88,21 +100,22 @@ impl Replica {
     pub(super) fn install(&mut self, snapshot: Snapshot, out: &mut Outbox) {
         assert!(snapshot.slot > self.log.last(), "a snapshot must be ahead of the decided slots");
         self.acceptor.skip_to(&mut self.log, snapshot.slot, snapshot.stamp);
-        self.write_snapshot(snapshot, out);
+        let (slot, head, later) = (snapshot.slot, self.snapshot_head(&snapshot), self.records_after(snapshot.slot));
+        let lsn = self.snapshots.take(snapshot, head, later, &mut self.journal, out);
+        self.journal.await_slot(slot, lsn);
     }
 
-    fn write_snapshot(&mut self, snapshot: Snapshot, out: &mut Outbox) {
-        let head = self.journal.head(SNAPSHOT, [snapshot.slot.0, snapshot.stamp, self.promised.word(), 0, 0, 0]);
-        let learned = self.log.after(snapshot.slot).filter_map(|slot| {
+    fn snapshot_head(&self, snapshot: &Snapshot) -> Head {
+        self.journal.head(SNAPSHOT, [snapshot.slot.0, snapshot.stamp, self.promised.word(), 0, 0, 0])
+    }
+
+    /// Returns the records of the decided and the accepted values after `slot`.
+    fn records_after(&self, slot: Slot) -> Vec<(Head, Payload)> {
+        let learned = self.log.after(slot).filter_map(|slot| {
             let entry = self.log.get(slot)?;
             Some((self.learned_head(slot, entry), entry.body.clone()))
         });
         let accepted = self.accepted().map(|(slot, value)| (self.record_head(slot, &value), value.body));
-        let later = learned.chain(accepted).collect();
-        let slot = snapshot.slot;
-        let lsn = self.snapshots.take(snapshot, head, later, &mut self.journal, out);
-        if slot == self.log.last() {
-            self.journal.await_slot(slot, lsn);
-        }
+        learned.chain(accepted).collect()
     }
 }

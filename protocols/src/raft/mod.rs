@@ -40,6 +40,7 @@ use crate::log::{LogSize, SlotLog};
 use crate::mutant::Mutant;
 use crate::reads::Reads;
 use crate::settings::{SettingError, Settings};
+use crate::snapshots::replay_joined;
 use crate::wire::{Frame, Head, Malformed, Nanos, NodeId, Payload, PeerSet, Recipients, Slot};
 
 /// A node of a Raft cluster.
@@ -342,7 +343,7 @@ impl Protocol for Raft {
 
     fn recover(config: &Config, seed: u64, records: &[Record]) -> Result<Self, Malformed> {
         let mut raft = Self::new(config, seed);
-        records.iter().try_for_each(|record| raft.replica.replay(record))?;
+        replay_joined(records, message::SNAPSHOT, |record| raft.replica.replay(record))?;
         if config.mutant.is(Mutant::Q4) {
             raft.replica.committed = raft.replica.log.last();
         }
@@ -497,6 +498,10 @@ impl Protocol for Raft {
 
     fn wants_snapshot(&self) -> bool {
         matches!(&self.state, State::Leader(leader) if leader.wants_snapshot(&self.replica))
+    }
+
+    fn begin_snapshot(&mut self, slot: Slot, out: &mut Outbox) -> bool {
+        self.replica.begin_snapshot(slot, out)
     }
 
     fn keep_log_after(&mut self, slot: Option<Slot>) -> bool {

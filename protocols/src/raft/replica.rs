@@ -8,7 +8,7 @@ use crate::journal::Journal;
 use crate::log::{Entry, SlotLog};
 use crate::mutant::{Mutant, Switch};
 use crate::settings::CommitNotice;
-use crate::snapshots::Snapshots;
+use crate::snapshots::{Snapshots, is_whole};
 use crate::timer::ElectionTimer;
 use crate::wire::{Frame, Head, Lsn, Malformed, Nanos, NodeId, Payload, PeerSet, Recipients, Slot};
 
@@ -71,6 +71,10 @@ impl Replica {
     pub(super) fn replay(&mut self, record: &Record) -> Result<(), Malformed> {
         let malformed = |what| Malformed { kind: record.head.kind, what };
         self.journal.continues(record, SNAPSHOT)?;
+        if record.head.kind == SNAPSHOT && !is_whole(record) {
+            self.journal.replay(record.lsn, self.log.last());
+            return Ok(());
+        }
         if record.head.kind == SNAPSHOT {
             return self.replay_snapshot(record).ok_or(malformed("the record is not a valid snapshot"));
         }

@@ -9,17 +9,23 @@ use crate::mutant::Mutant;
 use crate::wire::{Head, Payload, Slot};
 
 impl Replica {
-    /// Takes the driver's state machine as of `slot`. The snapshot's body begins with the membership as of that slot.
+    /// Begins a snapshot of `slot`, if one can be taken. Its body begins with the membership as of that slot.
     #[cold]
-    pub(super) fn take_snapshot(&mut self, slot: Slot, body: &Payload, out: &mut Outbox) {
-        let len = RaftMembers::BYTES + body.len();
-        let Some(stamp) = self.snapshots.stamp(&self.log, self.delivered, slot, len) else { return };
-        let members = self.memberships.at(slot).bytes();
-        let body = std::iter::once(&members).chain(body.pieces()).cloned().collect();
-        let snapshot = Snapshot { slot, stamp, body };
+    pub(super) fn begin_snapshot(&mut self, slot: Slot, out: &mut Outbox) -> bool {
+        let Some(stamp) = self.snapshots.stamp_to_begin(&self.log, self.delivered, slot) else { return false };
+        let snapshot = Snapshot { slot, stamp, body: self.memberships.at(slot).bytes().into() };
         let head = self.snapshot_head(&snapshot);
-        let later = self.log.after(slot).filter_map(|slot| self.append_of(slot)).collect();
-        self.snapshots.take(snapshot, head, later, &mut self.journal, out);
+        let later: Vec<_> = self.log.after(slot).filter_map(|slot| self.append_of(slot)).collect();
+        self.snapshots.begin(snapshot, head, later, &mut self.journal, out);
+        true
+    }
+
+    /// Takes the driver's state machine as of `slot`.
+    #[cold]
+    pub(super) fn take_snapshot(&mut self, slot: Slot, state: &Payload, out: &mut Outbox) {
+        if self.snapshots.has_begun(slot) || self.begin_snapshot(slot, out) {
+            self.snapshots.finish(slot, state, &mut self.journal, out);
+        }
     }
 
     /// Replaces the log by a leader's snapshot, because the log is too short or differs. The snapshot is neither

@@ -49,6 +49,7 @@ use crate::log::{LogSize, SlotLog};
 use crate::mutant::Mutant;
 use crate::reads::Reads;
 use crate::settings::{SettingError, Settings};
+use crate::snapshots::replay_joined;
 use crate::wire::{Frame, Head, Malformed, Nanos, NodeId, Payload, PeerSet, Slot};
 
 /// A node of a ZAB cluster.
@@ -275,7 +276,7 @@ impl Protocol for Zab {
 
     fn recover(config: &Config, seed: u64, records: &[Record]) -> Result<Self, Malformed> {
         let mut zab = Self::new(config, seed);
-        records.iter().try_for_each(|record| zab.replica.replay(record))?;
+        replay_joined(records, message::SNAPSHOT, |record| zab.replica.replay(record))?;
         Ok(zab)
     }
 
@@ -418,6 +419,10 @@ impl Protocol for Zab {
 
     fn wants_snapshot(&self) -> bool {
         matches!(&self.state, State::Leading(leader) if leader.wants_snapshot(&self.replica))
+    }
+
+    fn begin_snapshot(&mut self, slot: Slot, out: &mut Outbox) -> bool {
+        self.replica.begin_snapshot(slot, out)
     }
 
     fn keep_log_after(&mut self, slot: Option<Slot>) -> bool {

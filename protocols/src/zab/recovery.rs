@@ -4,6 +4,7 @@ use super::message::{EPOCHS, Message, SNAPSHOT};
 use super::replica::Replica;
 use crate::io::{DeliveryKind, Outbox, Record, Snapshot};
 use crate::log::Entry;
+use crate::snapshots::is_whole;
 use crate::wire::{Frame, Head, Malformed, NodeId, Payload, Slot};
 
 impl Replica {
@@ -12,6 +13,7 @@ impl Replica {
         let malformed = |what| Malformed { kind: record.head.kind, what };
         self.journal.continues(record, SNAPSHOT)?;
         match record.head.kind {
+            SNAPSHOT if !is_whole(record) => {}
             SNAPSHOT => self.replay_snapshot(record).ok_or(malformed("the record is not a valid snapshot"))?,
             EPOCHS => self
                 .replay_epochs(&record.head)
@@ -49,14 +51,23 @@ impl Replica {
         Ok(())
     }
 
-    /// Takes a snapshot of the driver's state machine as of `slot`.
+    /// Begins a snapshot of `slot`, if one can be taken.
     #[cold]
-    pub(super) fn take_snapshot(&mut self, slot: Slot, body: &Payload, out: &mut Outbox) {
-        let Some(stamp) = self.snapshots.stamp(&self.log, self.delivered, slot, body.len()) else { return };
-        let snapshot = Snapshot { slot, stamp, body: body.clone() };
+    pub(super) fn begin_snapshot(&mut self, slot: Slot, out: &mut Outbox) -> bool {
+        let Some(stamp) = self.snapshots.stamp_to_begin(&self.log, self.delivered, slot) else { return false };
+        let snapshot = Snapshot { slot, stamp, body: Payload::EMPTY };
         let head = self.snapshot_head(&snapshot);
-        let later = self.log.after(slot).filter_map(|slot| self.proposal(slot)).collect();
-        self.snapshots.take(snapshot, head, later, &mut self.journal, out);
+        let later: Vec<_> = self.log.after(slot).filter_map(|slot| self.proposal(slot)).collect();
+        self.snapshots.begin(snapshot, head, later, &mut self.journal, out);
+        true
+    }
+
+    /// Takes the driver's state machine as of `slot`.
+    #[cold]
+    pub(super) fn take_snapshot(&mut self, slot: Slot, state: &Payload, out: &mut Outbox) {
+        if self.snapshots.has_begun(slot) || self.begin_snapshot(slot, out) {
+            self.snapshots.finish(slot, state, &mut self.journal, out);
+        }
     }
 
     /// Replaces a history that ends earlier by a leader's snapshot. Until the snapshot is durable, it counts neither in

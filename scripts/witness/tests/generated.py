@@ -241,7 +241,8 @@ class Run:
         if data[4] < 0x80:
             self.counters[sender].update({'messages': 1, 'message bytes': len(data)})
 
-    def write_log(self, node, data):
+    def write_log(self, node, entry):
+        data = log_write(entry)
         file = f'7<{escaped(b"/logs/replica-%d/1.log" % node)}>'
         self.call(node, f'pwritev2({file}, [{{iov_base="{escaped(data)}"}}], 1, 0, 0)', len(data), 'storage')
         self.call(node, f'fdatasync({file})', thread='storage')
@@ -274,6 +275,11 @@ def port(node, peer):
 
 def frame(kind, sender, words=(), body=b''):
     return struct.pack('<IBBHII6Q', len(body), kind, 0, 0, sender, 0, *(*words, 0, 0, 0, 0, 0, 0)[:6]) + body
+
+
+def log_write(first, *later):
+    """Returns a write to a log: one whole record, and others with their tags."""
+    return struct.pack('<4s28xI28xB', b'QBba', 1 + len(later), 0) + first + b''.join(later)
 
 
 def hello(node, is_client):

@@ -12,7 +12,7 @@ from .. import MS, SECOND, US, Failure, capture, counts, proc, results, times, t
 from ..capture import BatchId, Packet
 from ..table import Table
 from . import generated
-from .generated import Scenario, datagram, escaped, frame, hello, pcap_file, segment
+from .generated import Scenario, datagram, escaped, frame, hello, log_write, pcap_file, segment
 
 SMALL = generated.Run(Scenario(batches=2))
 BATCH = struct.pack('<IIQQ', 3, 2, 7, 0) + bytes(8)
@@ -98,13 +98,17 @@ class Traces(unittest.TestCase):
 
     def test_a_batch_is_durable_once_a_later_sync_of_its_file_has_succeeded(self):
         file, other = (f'3<{escaped(b"/replica-1/" + name)}>' for name in (b'1.log', b'mark'))
-        entry = frame(0x03, 0, body=BATCH)
+        entry = log_write(frame(0x03, 0, body=BATCH))
         events = (
             f'fdatasync({file}) = 0', f'pwritev2({file}, [{{iov_base="{escaped(entry)}"}}], 1, 0, 0) = {len(entry)}',
             f'fdatasync({other}) = 0', f'fdatasync({file}) = -1 EIO (Input/output error)', f'fdatasync({file}) = 0',
         )
         threads = trace.parse(''.join(strace_line(1, 10 * at, f'{event} <0.000002>') for at, event in enumerate(events)))
         self.assertEqual(trace.durable_moments(threads, {3}), {BatchId(3, 0, 7): {1: 5 * SECOND + 42 * US}})
+
+    def test_records_without_a_whole_head_take_it_from_the_one_before(self):
+        write = log_write(frame(0x03, 0, body=b'ab'), b'\x82cd', b'\xc2\x01\0\0\0e', b'\0' + frame(0x04, 0, body=b'f'))
+        self.assertEqual(list(trace.records_in(write)), [(3, 0, b'ab'), (3, 0, b'cd'), (3, 0, b'e'), (4, 0, b'f')])
 
 
 class Proc(unittest.TestCase):

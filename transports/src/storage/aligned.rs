@@ -35,6 +35,7 @@ impl AlignedBuffer {
     pub const ALIGNMENT: usize = 4096;
 
     /// Adds bytes at the end.
+    #[inline]
     pub fn extend_from_slice(&mut self, bytes: &[u8]) {
         let from = self.len;
         self.grow(from + bytes.len());
@@ -63,6 +64,7 @@ impl AlignedBuffer {
         self.pages.shrink_to(KEPT_PAGES);
     }
 
+    #[inline]
     fn grow(&mut self, len: usize) {
         let pages = len.div_ceil(Self::ALIGNMENT);
         if self.pages.len() < pages {

@@ -123,7 +123,17 @@ impl FileBytes {
         if direct { Self::Aligned(AlignedBuffer::default()) } else { Self::Gathered(Gather::default()) }
     }
 
+    /// Replaces the bytes from `at` on, up to whose end all bytes were copied.
+    pub fn overwrite(&mut self, at: usize, bytes: &[u8]) {
+        let front = match self {
+            Self::Gathered(gather) => gather.front_mut(),
+            Self::Aligned(block) => block.as_mut_slice(),
+        };
+        front[at..][..bytes.len()].copy_from_slice(bytes);
+    }
+
     /// Adds bytes at the end, copied.
+    #[inline(always)]
     pub fn extend_from_slice(&mut self, bytes: &[u8]) {
         match self {
             Self::Gathered(gather) => gather.append(bytes),

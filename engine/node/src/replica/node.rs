@@ -206,6 +206,11 @@ impl<P: Protocol, M: Machine> Node<P, M> {
         self.reads.budget = Some(Box::new(reads));
     }
 
+    /// Lets the records of many small slots pass as one. Only a [`Wal`](super::wal::Wal) can take such records.
+    pub fn pack_records(&mut self) {
+        self.outbox.pack_records = Some(super::wal::records::pack);
+    }
+
     /// Leaves slots up to `slot` out of the counters: they were counted before a restart.
     pub fn count_from(&mut self, slot: Slot) {
         self.service.counted = slot;

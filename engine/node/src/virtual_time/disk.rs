@@ -58,6 +58,9 @@ pub struct Disk {
     durable: Lsn,
     /// Kept records, in order.
     records: Vec<Record>,
+    /// The node's own snapshots whose bodies a crash would lose, and the release that waits for them.
+    unstored: Vec<Lsn>,
+    held_release: Lsn,
     /// True if a durable record no longer matches its checksum.
     rotten: bool,
     prng: Prng,
@@ -110,6 +113,8 @@ impl Disk {
             stalled_until: Nanos::ZERO,
             durable: Lsn::ZERO,
             records: Vec::new(),
+            unstored: Vec::new(),
+            held_release: Lsn::ZERO,
             rotten: false,
             prng,
             mutant: Switch::default(),

@@ -2,8 +2,10 @@
 
 use std::collections::BTreeMap;
 
+use quorumbench_config::sorting::SharedSort;
 use quorumbench_node::load::batch::Commands;
 use quorumbench_node::load::kv::Swap;
+use quorumbench_node::replica::machine::Kv;
 use quorumbench_node::replica::machine::KvCommand;
 
 #[derive(Debug, Default)]
@@ -57,11 +59,13 @@ impl Model {
         results.into()
     }
 
-    /// Returns the bytes of a snapshot as of `slot`: for each key, in order, its length, the value's length, the key, and
+    /// Returns the bytes of a snapshot as of `slot`: for each key, by its rank, its length, the value's length, the key, and
     /// the value.
     pub(super) fn snapshot(&self, slot: usize) -> Vec<u8> {
         let mut bytes = Vec::new();
-        for key in self.map.keys() {
+        let mut keys: Vec<_> = self.map.keys().collect();
+        keys.shared_sort_by_cached_key(|key| Kv::rank(key));
+        for key in keys {
             if let Some(value) = self.at(slot, key) {
                 bytes.extend_from_slice(&(key.len() as u32).to_le_bytes());
                 bytes.extend_from_slice(&(value.len() as u32).to_le_bytes());

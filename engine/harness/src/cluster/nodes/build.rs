@@ -390,7 +390,9 @@ impl ReplicaWithLog {
         if setup.record.trace {
             replica.keep_trace();
         }
-        if setup.record.restarts && log.is_none() {
+        if log.is_some() {
+            replica.pack_records();
+        } else if setup.record.restarts {
             keep_records(point, &mut *replica);
         }
         Ok(Self { replica, log })

@@ -54,6 +54,9 @@ pub trait Replica: Send {
         }
     }
 
+    /// Notes that its records go to a log on disk, which can take those of many small slots as one.
+    fn pack_records(&mut self) {}
+
     /// Appends the frames of the last turn that go over control connections.
     fn take_control_frames(&mut self, _transmits: &mut Vec<Transmit>) {}
 
@@ -138,6 +141,10 @@ impl<P: Protocol + Send, M: Machine> Replica for Node<P, M> {
         Self::records(self)
     }
 
+    fn pack_records(&mut self) {
+        Self::pack_records(self);
+    }
+
     fn durable(&mut self, lsn: Lsn) {
         Self::durable(self, lsn);
     }
@@ -204,7 +211,7 @@ impl<P: Protocol + Send, M: Machine> Replica for Node<P, M> {
     }
 
     fn reserve(&mut self, footprint: Footprint) {
-        self.machine_mut().reserve(footprint.keys, footprint.entry_bytes);
+        Self::reserve(self, footprint.keys, footprint.entry_bytes);
     }
 
     fn preload(&mut self, _: u16, head: &BatchHead, body: &Payload) {

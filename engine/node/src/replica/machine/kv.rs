@@ -8,7 +8,7 @@ use quorumbench_protocols::Payload;
 use quorumbench_protocols::log::Entry;
 use quorumbench_protocols::mutant::{Mutant, Switch};
 
-use super::table::{Lookup, Table};
+use super::table::{self, Lookup, Table};
 use super::{GROUP_COMMANDS, Machine, lookahead};
 use crate::load::KvCommand;
 use crate::load::batch::{BatchHead, Commands};
@@ -17,7 +17,7 @@ use crate::load::stubs;
 
 /// A map from bytes to bytes. Keys and values are copied: a value of a few bytes must not pin the whole chunk it arrived in.
 ///
-/// A snapshot has the entries in the order of their keys: key length, value length, key, value.
+/// A snapshot has the entries in the order of [`Kv::rank`]: key length, value length, key, value.
 /// The two lengths add 8 bytes per key.
 #[derive(Debug)]
 pub struct Kv {
@@ -52,6 +52,18 @@ impl Default for Kv {
 impl Kv {
     /// Bytes of a result in addition to the value.
     pub const RESULT_OVERHEAD: usize = RESULT_OVERHEAD;
+    /// Bytes of an entry in a snapshot, besides its key and value.
+    pub(crate) const ENTRY_OVERHEAD: usize = 8;
+
+    /// Returns the size of a buffer for a snapshot of so many bytes. The spare room lets a later snapshot use it again.
+    pub(crate) fn snapshot_capacity(bytes: usize) -> usize {
+        bytes + bytes / 8
+    }
+
+    /// Returns a value by which a key sorts in a snapshot.
+    pub fn rank(key: &[u8]) -> impl Ord + use<> {
+        (table::rank(key), key.to_vec())
+    }
 
     fn clear(&mut self) {
         *self = Self { step_bytes: self.step_bytes, has_stubs: self.has_stubs, mutant: self.mutant, ..Self::default() };
@@ -79,7 +91,7 @@ impl Kv {
     }
 
     fn snapshot_bytes(&self) -> usize {
-        ENTRY_OVERHEAD * self.table.len() + self.table.bytes()
+        Self::ENTRY_OVERHEAD * self.table.len() + self.table.bytes()
     }
 }
 
@@ -130,7 +142,12 @@ impl Machine for Kv {
 
     fn snapshot_step(&mut self, out: &mut BytesMut) -> Poll<()> {
         if !self.table.is_taking_snapshot() {
-            out.reserve(self.snapshot_bytes());
+            let bytes = out.len() + self.snapshot_bytes();
+            if out.capacity() < bytes {
+                // Growing a buffer would copy all of it.
+                let before = std::mem::replace(out, BytesMut::with_capacity(Self::snapshot_capacity(bytes)));
+                out.extend_from_slice(&before);
+            }
             self.omitted = 0;
         }
         let is_done = self.table.snapshot_step(self.step_bytes, |key, value| {
@@ -273,8 +290,6 @@ fn take_entry<'a>(bytes: &mut &'a [u8]) -> Option<(&'a [u8], &'a [u8])> {
     Some((key, value))
 }
 
-/// Bytes of an entry in a snapshot, besides its key and value.
-const ENTRY_OVERHEAD: usize = 8;
 const MIN_RESULT_BUFFER_BYTES: usize = 32 << 10;
 /// Entries of a snapshot whose slots are fetched together.
 const RESTORED_AT_ONCE: usize = 32;
@@ -382,8 +397,10 @@ mod tests {
         while kv.snapshot_step(&mut bytes).is_pending() {
             apply(&mut kv, &[KvCommand::Put(b"a", b"9"), KvCommand::Delete(b"b"), KvCommand::Put(b"d", b"4")]);
         }
-        let expected = [b"\x01\0\0\0\x01\0\0\0a1\x01\0\0\0\x32\0\0\0b", &[2; 50][..], b"\x01\0\0\0\0\0\0\0c"].concat();
-        assert_eq!(bytes, expected);
+        let large = [b"\x01\0\0\0\x32\0\0\0b", &[2; 50][..]].concat();
+        let mut expected = [b"\x01\0\0\0\x01\0\0\0a1", &large[..], b"\x01\0\0\0\0\0\0\0c"];
+        expected.sort_by_key(|entry| Kv::rank(&entry[8..9]));
+        assert_eq!(bytes, expected.concat());
         for (piece, len) in [(1, bytes.len()), (7, bytes.len()), (100, bytes.len()), (7, bytes.len() - 1)] {
             let mut progress = kv.begin_restore(&bytes[..len].chunks(piece).map(Bytes::copy_from_slice).collect());
             assert!(progress.is_pending());

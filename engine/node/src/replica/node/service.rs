@@ -44,6 +44,8 @@ pub(super) struct Service<M> {
     /// The last slot that has reached the state machine.
     pub(super) delivered: Slot,
     pub(super) taking: Option<Taking>,
+    /// Handles on the buffers of the last two snapshots, with their capacities. The older is first.
+    pub(super) snapshot_buffers: [(BytesMut, usize); 2],
     /// The slot in the backlog after which a snapshot begins.
     pub(super) snapshot_at: Option<Slot>,
     /// `None` unless the time of applying a slot is known.
@@ -73,6 +75,8 @@ pub(super) struct Taking {
     pub(super) bytes: BytesMut,
     /// The bytes that the stubs in the sessions omit.
     pub(super) omitted: usize,
+    /// True if the protocol must keep the slots after the snapshot until it is finished.
+    pub(super) keeps_log: bool,
 }
 
 /// An "applied" answer to one client, extended while consecutive batches follow.

@@ -1,18 +1,18 @@
 //! Takes a node's snapshots. A large one takes a step in each turn, so that the node goes on serving.
 //!
 //! A step of `kv` has 512 KiB, and commands are applied between steps. A step lasts about a millisecond, and longer if
-//! it waits for fresh memory or has a larger value. The log keeps the slots that come meanwhile, and writes them again
-//! after the snapshot. A snapshot is restored in such steps too, while the replica goes on voting and logging.
+//! it waits for fresh memory or has a larger value. Unless the protocol can [begin a snapshot](Protocol::begin_snapshot), its log
+//! keeps the slots that come meanwhile, and writes them again after the snapshot. A snapshot is restored in such steps too, while the replica goes on voting and logging.
 //! Reads and later slots wait until the restore is complete.
 
 use bytes::BytesMut;
 use quorumbench_protocols::mutant::Mutant;
 use quorumbench_protocols::{Input, LogSize, Nanos, Protocol};
 
-use super::Node;
 use super::service::Taking;
+use super::{Node, StorageMode};
 use crate::load::stubs::padded;
-use crate::replica::machine::Machine;
+use crate::replica::machine::{Kv, Machine};
 use crate::replica::session::Sessions;
 use crate::settings::SnapshotBasis;
 
@@ -43,12 +43,28 @@ impl SnapshotPolicy {
 /// A replica then needs a disk of eight times its state, for the log, spare segments, and two snapshots while a new one
 /// is written.
 pub const SNAPSHOT_GROWTH: u64 = 4;
+/// The largest snapshot whose memory is taken before the load. A larger one would delay the start of a run by seconds.
+const MAX_RESERVED_BYTES: usize = 64 << 20;
 
 impl<P: Protocol, M: Machine> Node<P, M> {
     /// Adds thresholds at which a snapshot is taken only if the log has also grown to four times the size of the last one.
     #[must_use]
     pub fn with_min_snapshots(self, min_snapshots: SnapshotPolicy) -> Self {
         Self { min_snapshots, ..self }
+    }
+
+    /// Takes the memory for so many keys, each of which has `entry_bytes` with its value. A node with a log on disk takes snapshots
+    /// all the time, so it takes the memory for those too.
+    pub fn reserve(&mut self, keys: usize, entry_bytes: usize) {
+        self.service.machine.reserve(keys, entry_bytes);
+        let bytes = Kv::snapshot_capacity(keys * (Kv::ENTRY_OVERHEAD + entry_bytes));
+        if self.storage == StorageMode::Deferred && bytes <= MAX_RESERVED_BYTES {
+            for (buffer, capacity) in &mut self.service.snapshot_buffers {
+                buffer.resize(bytes, u8::MAX);
+                buffer.clear();
+                *capacity = bytes;
+            }
+        }
     }
 
     /// Begins a snapshot of the sessions and the state machine, if the policy or the protocol wants one.
@@ -129,27 +145,38 @@ impl<P: Protocol, M: Machine> Node<P, M> {
 
     #[cold]
     fn begin_snapshot(&mut self, now: Nanos) {
-        let mut bytes = BytesMut::new();
+        // Fresh memory costs page faults. The protocol still holds the last snapshot, but not the one before it.
+        let (mut bytes, capacity) = std::mem::take(&mut self.service.snapshot_buffers[0]);
+        if !bytes.try_reclaim(capacity) {
+            bytes = BytesMut::new();
+        }
         let lost = Sessions::default();
         let sessions = if self.service.mutant.is(Mutant::R12b) { &lost } else { &self.service.sessions };
         sessions.encode(&mut bytes);
         let omitted = sessions.kept_results().map(|results| self.service.machine.omitted_in(results)).sum();
         (self.service.since, self.service.overshoot) = (LogSize::default(), self.overshoot());
-        self.continue_snapshot(now, Taking { slot: self.service.delivered, bytes, omitted });
+        let slot = self.service.delivered;
+        // A peer that waits for the snapshot needs the slots after it too.
+        let is_for_peer = self.protocol.wants_snapshot();
+        let keeps_log = !self.protocol.begin_snapshot(slot, &mut self.outbox) || is_for_peer;
+        self.continue_snapshot(now, Taking { slot, bytes, omitted, keeps_log });
     }
 
     /// Takes one step, or all of them if the protocol cannot keep its log meanwhile.
     fn continue_snapshot(&mut self, now: Nanos, mut taking: Taking) {
         self.service.last_snapshot_turn = self.stats.turns;
         while self.service.machine.snapshot_step(&mut taking.bytes).is_pending() {
-            if self.protocol.keep_log_after(Some(taking.slot)) {
+            if self.protocol.keep_log_after(taking.keeps_log.then_some(taking.slot)) {
                 self.service.taking = Some(taking);
                 return;
             }
         }
         self.stats.snapshots += 1;
         self.wants_snapshot = false;
-        let body = padded(taking.bytes.freeze(), taking.omitted + self.service.machine.omitted_in_snapshot());
+        let (capacity, bytes) = (taking.bytes.capacity(), taking.bytes.split().freeze());
+        self.service.snapshot_buffers[0] = (taking.bytes, capacity);
+        self.service.snapshot_buffers.reverse();
+        let body = padded(bytes, taking.omitted + self.service.machine.omitted_in_snapshot());
         self.service.snapshot_bytes = body.len() as u64;
         self.step(now, Input::Snapshot { slot: taking.slot, body: &body });
         self.protocol.keep_log_after(None);

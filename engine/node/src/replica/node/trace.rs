@@ -10,6 +10,7 @@ use crate::load::batch::BatchHead;
 use crate::load::bundle;
 use crate::replica::machine::Machine;
 use crate::replica::trace::{Applied, ReplicaTrace, Skipped, Stored, content};
+use crate::replica::wal::records::unpack;
 
 /// A node's trace, if one is kept.
 #[derive(Debug, Default)]
@@ -92,9 +93,11 @@ impl<P: Protocol, M: Machine> Node<P, M> {
     #[inline(never)]
     fn add_records(&mut self) {
         for record in self.outbox.records.iter().filter(|record| Some(record.head.kind) != P::SNAPSHOT_RECORD) {
-            for (BatchHead { client, sequence, .. }, _) in bundle::batches(&record.body) {
-                self.service.tracer.unsynced.push_back((record.lsn, Stored { sequence, client }));
-            }
+            unpack(record, |record| {
+                for (BatchHead { client, sequence, .. }, _) in bundle::batches(&record.body) {
+                    self.service.tracer.unsynced.push_back((record.lsn, Stored { sequence, client }));
+                }
+            });
         }
     }
 }

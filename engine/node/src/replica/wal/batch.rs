@@ -2,37 +2,61 @@
 
 use std::collections::VecDeque;
 
-use bytes::Bytes;
-use quorumbench_protocols::{Head, Lsn, Nanos, Record};
-use quorumbench_transports::gather::Gather;
+use quorumbench_protocols::{Lsn, Nanos, Record};
 use quorumbench_transports::storage::FileBytes;
 use zerocopy::IntoBytes;
 
-use super::format::{BatchHeader, STUB, SegmentHeader, SnapshotHeader, seal};
+use super::format::BatchHeader;
+use super::records::{max_bytes, packed_count, push_body, push_head, stored_aside};
 
-/// Payload pieces below this size are copied next to their heads, which is cheaper than another entry in the gather list.
-const COPIED_BELOW: usize = 1024;
-
-/// Records waiting for a batch.
-#[derive(Debug, Default)]
+/// Records waiting for a batch. Their sizes are the [most](max_bytes) that they can take.
+#[derive(Debug)]
 pub(super) struct Waiting {
-    /// Records with their time of arrival.
-    records: VecDeque<(Nanos, Record)>,
+    records: VecDeque<Record>,
+    /// The last record of each turn, and the time of its arrival.
+    turns: VecDeque<(Lsn, Nanos)>,
     bytes: usize,
+    /// The last record that has left, and the last that has come.
+    taken: Lsn,
+    last: Lsn,
+    snapshot_kind: Option<u8>,
 }
 
 /// The size of the next batch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Extent {
-    pub(super) count: u32,
-    /// Bytes of the batch's header and records, without padding.
+    /// The number of records, of which some may be packed ones.
+    len: usize,
+    pub(super) last: Lsn,
+    /// The most bytes of the batch's header and records, without padding.
     pub(super) bytes: usize,
 }
 
 impl Waiting {
-    pub(super) fn push(&mut self, now: Nanos, record: Record, aside: Option<u8>) {
-        self.bytes += stored(&record, aside);
-        self.records.push_back((now, record));
+    pub(super) fn new(last: Lsn, snapshot_kind: Option<u8>) -> Self {
+        Self { records: VecDeque::new(), turns: VecDeque::new(), bytes: 0, taken: last, last, snapshot_kind }
+    }
+
+    /// Takes a turn's records.
+    ///
+    /// # Panics
+    /// If they do not follow the last one without a gap.
+    pub(super) fn append(&mut self, now: Nanos, records: &mut Vec<Record>) {
+        if records.is_empty() {
+            return;
+        }
+        for record in &*records {
+            self.last += packed_count(&record.head).unwrap_or(1);
+            assert_eq!(record.lsn, self.last, "a journal without a gap");
+            self.bytes += max_bytes(record, self.snapshot_kind);
+        }
+        self.turns.push_back((self.last, now));
+        if self.records.is_empty() {
+            // The two lists exchange their memory, so that no record moves.
+            *records = std::mem::replace(&mut self.records, std::mem::take(records).into()).into();
+        } else {
+            self.records.extend(records.drain(..));
+        }
     }
 
     pub(super) fn bytes(&self) -> usize {
@@ -41,94 +65,63 @@ impl Waiting {
 
     /// The arrival time of the first record.
     pub(super) fn since(&self) -> Option<Nanos> {
-        self.records.front().map(|first| first.0)
+        self.turns.front().map(|&(_, since)| since)
     }
 
-    pub(super) fn first(&self) -> Option<Lsn> {
-        self.records.front().map(|(_, record)| record.lsn)
+    /// The first record of the next batch.
+    pub(super) fn first(&self) -> Lsn {
+        self.taken + 1
+    }
+
+    /// The last record appended.
+    pub(super) fn last(&self) -> Lsn {
+        self.last
     }
 
     /// Sizes the next batch: records until `enough` bytes are reached, never above `most` unless the first record alone is.
-    pub(super) fn extent(&self, enough: usize, most: usize, aside: Option<u8>) -> Extent {
-        let mut extent = Extent { count: 0, bytes: BatchHeader::BYTES };
-        for (_, record) in &self.records {
-            let more = stored(record, aside);
-            if extent.count > 0 && (extent.bytes >= enough || extent.bytes + more > most) {
+    pub(super) fn extent(&self, enough: usize, most: usize) -> Extent {
+        let all = Extent { len: self.records.len(), last: self.last, bytes: BatchHeader::BYTES + self.bytes };
+        if all.bytes <= enough.min(most) {
+            return all;
+        }
+        let mut extent = Extent { len: 0, last: self.taken, bytes: BatchHeader::BYTES };
+        for record in &self.records {
+            let more = max_bytes(record, self.snapshot_kind);
+            if extent.len > 0 && (extent.bytes >= enough || extent.bytes + more > most) {
                 break;
             }
-            extent = Extent { count: extent.count + 1, bytes: extent.bytes + more };
+            extent = Extent { len: extent.len + 1, last: record.lsn, bytes: extent.bytes + more };
         }
         extent
     }
 
-    /// Removes and returns the records of `extent`.
-    pub(super) fn take(&mut self, extent: Extent) -> impl Iterator<Item = Record> {
-        self.bytes -= extent.bytes - BatchHeader::BYTES;
-        self.records.drain(..extent.count as usize).map(|(_, record)| record)
-    }
-}
-
-/// Bytes that a record takes in the log.
-fn stored(record: &Record, aside: Option<u8>) -> usize {
-    Head::BYTES + if aside == Some(record.head.kind) { STUB } else { record.body.len() }
-}
-
-/// Appends the parts of a log file to a buffer.
-pub(super) trait Fill {
-    /// The first block of a segment.
-    fn push_segment_header(&mut self, header: &SegmentHeader);
-    /// The header of a batch.
-    fn push_batch_header(&mut self, header: &BatchHeader);
-    /// A record, with its checksum.
-    fn push_record(&mut self, record: &Record);
-    /// A snapshot's record in the log, with a checksum in place of the body.
-    fn push_stub(&mut self, record: &Record, snapshot: &SnapshotHeader);
-    /// Zeros up to a multiple of `block`.
-    fn pad(&mut self, block: usize);
-}
-
-impl Fill for FileBytes {
-    fn push_segment_header(&mut self, header: &SegmentHeader) {
-        self.extend_from_slice(header.as_bytes());
-        self.pad(header.block as usize);
-    }
-
-    fn push_batch_header(&mut self, header: &BatchHeader) {
-        self.extend_from_slice(header.as_bytes());
-    }
-
-    fn push_record(&mut self, record: &Record) {
-        let head = Head { body_len: record.body.len() as u32, ..record.head };
-        let head = seal(record.lsn, &head, record.body.pieces());
-        match self {
-            Self::Gathered(gather) => {
-                gather.push(&head, &record.body, COPIED_BELOW);
-            }
-            Self::Aligned(buffer) => {
-                buffer.extend_from_slice(head.as_bytes());
-                record.body.pieces().iter().for_each(|piece| buffer.extend_from_slice(piece));
+    /// Removes the records of `extent`, and appends them to `bytes` as a batch, without padding. Returns those whose bodies
+    /// need files of their own.
+    pub(super) fn encode(&mut self, extent: Extent, header: BatchHeader, bytes: &mut FileBytes) -> Vec<Record> {
+        let start = bytes.len();
+        bytes.extend_from_slice(header.as_bytes());
+        let (mut aside, mut before) = (Vec::new(), None);
+        for record in self.records.range(..extent.len) {
+            push_head(bytes, record, before.replace(record));
+            if stored_aside(&record.head, self.snapshot_kind).is_some() {
+                aside.push(record.clone());
+            } else {
+                push_body(bytes, record);
             }
         }
-    }
-
-    fn push_stub(&mut self, record: &Record, snapshot: &SnapshotHeader) {
-        let stub = Bytes::copy_from_slice(&snapshot.stub());
-        let head = Head { body_len: record.body.len() as u32, ..record.head };
-        self.extend_from_slice(seal(record.lsn, &head, std::slice::from_ref(&stub)).as_bytes());
-        self.extend_from_slice(&stub);
-    }
-
-    fn pad(&mut self, block: usize) {
-        const ZEROS: [u8; 4096] = [0; 4096];
-        let len = self.len();
-        self.extend_from_slice(&ZEROS[..len.next_multiple_of(block) - len]);
+        let header = header.with_records(bytes.runs(start + BatchHeader::BYTES));
+        bytes.overwrite(start, header.as_bytes());
+        self.bytes -= extent.bytes - BatchHeader::BYTES;
+        self.records.drain(..extent.len);
+        self.taken = extent.last;
+        self.turns.drain(..self.turns.partition_point(|&(last, _)| last <= extent.last));
+        aside
     }
 }
 
-/// The content of a snapshot's file.
-pub(super) fn snapshot_file(record: &Record, snapshot: &SnapshotHeader) -> FileBytes {
-    let mut gather = Gather::default();
-    gather.append(snapshot.as_bytes());
-    gather.append_payload(&record.body, COPIED_BELOW);
-    FileBytes::Gathered(gather)
+/// Appends zeros up to a multiple of `block`.
+pub(super) fn pad(bytes: &mut FileBytes, block: u32) {
+    const ZEROS: [u8; 4096] = [0; 4096];
+    let len = bytes.len();
+    bytes.extend_from_slice(&ZEROS[..len.next_multiple_of(block as usize) - len]);
 }

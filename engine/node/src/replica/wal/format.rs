@@ -1,10 +1,10 @@
-//! The format on disk: headers of segments, batches, snapshots and marks, and records.
+//! The format on disk: headers of segments, batches, snapshots and marks.
 //!
 //! All numbers are little-endian. Every header contains its own CRC-32C, computed with that field set to zero.
 
-use bytes::{Buf, Bytes};
+use bytes::Bytes;
 use crc32c::{crc32c, crc32c_append};
-use quorumbench_protocols::{Head, Lsn, NodeId};
+use quorumbench_protocols::{Lsn, NodeId};
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout};
 
 use super::Identity;
@@ -143,7 +143,8 @@ pub(super) struct BatchHeader {
     pub(super) first: u64,
     /// The number of records.
     pub(super) count: u32,
-    reserved: u32,
+    /// The checksum of the records.
+    pub(super) records: u32,
     /// Bytes of header and records, without padding.
     pub(super) bytes: u64,
     /// The last durable record when the batch was built.
@@ -155,10 +156,17 @@ pub(super) struct BatchHeader {
 impl BatchHeader {
     pub(super) const BYTES: usize = size_of::<Self>();
 
-    pub(super) fn new(run: u64, sequence: u64, first: Lsn, count: u32, bytes: u64, durable: Lsn, release: Lsn) -> Self {
+    /// Returns the header of a batch whose records are not encoded yet.
+    pub(super) fn new(run: u64, sequence: u64, first: Lsn, count: u32, durable: Lsn, release: Lsn) -> Self {
         let (first, durable, release) = (first.0, durable.0, release.0);
-        let magic = BATCH_MAGIC;
-        Self { magic, crc: 0, run, sequence, first, count, reserved: 0, bytes, durable, release }.sealed()
+        Self { magic: BATCH_MAGIC, crc: 0, run, sequence, first, count, records: 0, bytes: 0, durable, release }
+    }
+
+    /// Completes the header with the size and the checksum of the encoded records.
+    pub(super) fn with_records<'a>(self, runs: impl Iterator<Item = &'a [u8]>) -> Self {
+        let add = |(bytes, crc), run: &[u8]| (bytes + run.len() as u64, crc32c_append(crc, run));
+        let (bytes, records) = runs.fold((Self::BYTES as u64, 0), add);
+        Self { records, bytes, ..self }.sealed()
     }
 }
 
@@ -239,13 +247,6 @@ impl SnapshotHeader {
         let (magic, body) = (SNAPSHOT_MAGIC, crc_of(body));
         Self { magic, run, lsn, len, node, body, reserved: 0, crc: 0, padding: [0; 2] }.sealed()
     }
-
-    /// The bytes that replace the body in the log.
-    pub(super) fn stub(&self) -> [u8; STUB] {
-        let mut stub = [0; STUB];
-        stub[..4].copy_from_slice(&self.body.to_le_bytes());
-        stub
-    }
 }
 
 impl Sealed for SnapshotHeader {
@@ -260,41 +261,12 @@ impl Sealed for SnapshotHeader {
 
 const _: () = assert!(BatchHeader::BYTES == 64 && size_of::<Mark>() == 64 && SnapshotHeader::BYTES == 64);
 
-/// Bytes in the log in place of a snapshot's body: its checksum, and zeros.
-pub(super) const STUB: usize = 8;
-
-/// Returns the body of snapshot `lsn`, if `file` is complete and matches `stub`.
-pub(super) fn snapshot_body(identity: &Identity, lsn: Lsn, stub: &[u8], file: &Bytes) -> Option<Bytes> {
+/// Returns the body of snapshot `lsn`, if `file` is complete.
+pub(super) fn snapshot_body(identity: &Identity, lsn: Lsn, file: &Bytes) -> Option<Bytes> {
     let header = SnapshotHeader::read(file)?;
     let body = file.slice(SnapshotHeader::BYTES..);
     let ours = header.run == identity.run && header.node == identity.node.0 && header.lsn == lsn.0;
-    let whole = header.len == body.len() as u64 && header.body == crc32c(&body);
-    (ours && whole && header.stub()[..] == *stub).then_some(body)
-}
-
-/// Adds a record's checksum to its head. The checksum covers the record's number, head and body, so that no record can be
-/// taken for another.
-pub(crate) fn seal(lsn: Lsn, head: &Head, body: &[Bytes]) -> Head {
-    let head = Head { reserved: 0, ..*head };
-    Head { reserved: body.iter().fold(crc_of_head(lsn, &head), |crc, piece| crc32c_append(crc, piece)), ..head }
-}
-
-/// Removes record `lsn` from the front of `bytes`, and returns its head without the checksum, and its body. If the record is
-/// missing or damaged, returns `None` and leaves `bytes` unchanged. A record of kind `aside` has a stub instead of a body.
-pub(crate) fn read_record(lsn: Lsn, bytes: &mut Bytes, aside: Option<u8>) -> Option<(Head, Bytes)> {
-    let (sealed, rest) = Head::read_from_prefix(bytes).ok()?;
-    let len = if aside == Some(sealed.kind) { STUB } else { sealed.body_len as usize };
-    let body = rest.get(..len)?;
-    let head = Head { reserved: 0, ..sealed };
-    if crc32c_append(crc_of_head(lsn, &head), body) != sealed.reserved {
-        return None;
-    }
-    bytes.advance(Head::BYTES);
-    Some((head, bytes.split_to(len)))
-}
-
-fn crc_of_head(lsn: Lsn, head: &Head) -> u32 {
-    crc32c_append(crc32c(&lsn.0.to_le_bytes()), head.as_bytes())
+    (ours && header.len == body.len() as u64 && header.body == crc32c(&body)).then_some(body)
 }
 
 fn crc_of(pieces: &[Bytes]) -> u32 {

@@ -2,7 +2,7 @@
 //!
 //! [`Wal`] takes a turn's records, groups them into batches (group commit), and hands these out as writes for the driver's
 //! ring: it never blocks. Writes may complete in any order; the node is told the longest durable prefix. Operations that
-//! would block, such as creating and renaming files or writing snapshots, run on a separate thread.
+//! would block, such as creating and renaming files or writing snapshots, run on separate threads.
 //!
 //! # Files in the directory
 //!
@@ -12,10 +12,11 @@
 //! - `spare-…`: files of zeros, written when the log is created. Each becomes a segment when none can be recycled.
 //! - In a segment, *batches*, each beginning at a block and padded to whole blocks. A batch has a header of 64 bytes: its
 //!   first record's number, the number of records and of bytes, and the last durable and the first needed record at the
-//!   time it was built. Its records follow as they are sent on the network: the head, whose
-//!   [`Head::reserved`](quorumbench_protocols::Head::reserved) holds a CRC-32C of number, head and body; then the body.
-//! - `snapshot-…`: the bodies of snapshot records, which are large. Each has its own file, written under a temporary name,
-//!   synced and renamed. The log holds only the head and the body's checksum.
+//!   time it was built, and one CRC-32C of all its records. Each record is a head and a body. The heads of consecutive slots
+//!   differ only in counters, so most take one byte (`records`).
+//! - `snapshot-…`: the bodies of snapshot records, which are large. Each has its own file with a checksum, written under a
+//!   temporary name, synced and renamed. The log holds only the head. Later records wait for the file of a snapshot that a peer
+//!   has sent. A node's own snapshot repeats what its log has, so only the release of that log waits for it.
 //! - `mark`: two slots, written in turn, with the last durable record. This file is not synced.
 //!
 //! # Torn or corrupt
@@ -34,7 +35,7 @@
 //! end, *and* together with a power failure or a process death within that millisecond.
 //!
 //! No block holds parts of two batches, so a torn write cannot damage an acknowledged batch. Old data in a recycled segment
-//! is never taken for a batch: its headers name another segment, and its checksums include other record numbers.
+//! is never taken for a batch: its headers name another segment.
 //!
 //! After a failed write or sync, nothing more is reported durable. The kernel may have dropped the pages that it could not
 //! write, and a second sync would then succeed without writing them. For the same reason, opening a log rewrites and syncs
@@ -43,10 +44,11 @@
 mod batch;
 mod directory;
 mod error;
-pub(crate) mod format;
+mod format;
 mod open;
 mod options;
 mod reader;
+pub(crate) mod records;
 mod recovery;
 mod segment_thread;
 mod stats;

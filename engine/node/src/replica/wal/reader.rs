@@ -4,12 +4,14 @@
 use std::collections::VecDeque;
 
 use bytes::Bytes;
-use quorumbench_protocols::{Lsn, Payload, Record};
+use crc32c::crc32c;
+use quorumbench_protocols::{Head, Lsn, Payload, Record, SnapshotStage};
 
 use super::Identity;
 use super::directory::{Image, Pieces, snapshot_name};
 use super::error::WalError;
-use super::format::{BatchHeader, STUB, Sealed, SegmentHeader, read_record, snapshot_body};
+use super::format::{BatchHeader, Sealed, SegmentHeader, snapshot_body};
+use super::records::{self, stored_aside};
 use super::recovery::{Cut, Heed, Opening, Recovered, Scan};
 
 pub(super) struct Reader<'a, F> {
@@ -82,9 +84,10 @@ pub(super) struct Stop {
 #[derive(Clone, Copy, Debug)]
 struct Stub {
     lsn: Lsn,
-    /// Bytes of the body, and the stub in its place.
+    /// Bytes of the body.
     len: u32,
-    sum: [u8; STUB],
+    /// True if the log is complete without the body.
+    is_redundant: bool,
     segment: usize,
     at: u64,
     /// The offset of its batch, and that batch's first record.
@@ -163,7 +166,8 @@ impl<'a, F: Pieces> Reader<'a, F> {
             return Ok(Found::Damage { byte: at, found: without_batch(&block) });
         };
         let first = self.next;
-        let corrupt = |what: String| Err(WalError::corrupt(&self.image.segment_path(segment), at, what));
+        let image = self.image;
+        let corrupt = |what: String| Err(WalError::corrupt(&image.segment_path(segment), at, what));
         if Lsn(header.first) != first {
             return corrupt(format!("a batch begins with record {}, and {first} is due", header.first));
         }
@@ -172,15 +176,17 @@ impl<'a, F: Pieces> Reader<'a, F> {
         }
         let end = at + header.bytes.next_multiple_of(self.block);
         let bytes = self.bytes(segment, at, end - at)?;
-        let before = (self.records.len(), self.stubs.len());
         let mut body = bytes.slice(BatchHeader::BYTES..header.bytes as usize);
+        if crc32c(&body) != header.records {
+            return Ok(Found::Damage { byte: at, found: Some("a batch that is damaged") });
+        }
+        let mut before = None;
         for lsn in (0..header.count).map(|count| first + u64::from(count)) {
             let byte = at + header.bytes - body.len() as u64;
-            let place = Stub { lsn, len: 0, sum: [0; STUB], segment, at: byte, batch: at, first };
-            if !self.read_record(place, &mut body) {
-                self.records.truncate(before.0);
-                self.stubs.truncate(before.1);
-                return Ok(Found::Damage { byte, found: Some("a record that is damaged") });
+            let place = Stub { lsn, len: 0, is_redundant: false, segment, at: byte, batch: at, first };
+            before = self.read_record(place, before.as_ref(), &mut body);
+            if before.is_none() {
+                return corrupt("a batch that is shorter than its records".to_owned());
             }
         }
         if !body.is_empty() {
@@ -214,15 +220,14 @@ impl<'a, F: Pieces> Reader<'a, F> {
         header.run == self.identity.run && header.sequence == sequence
     }
 
-    fn read_record(&mut self, place: Stub, body: &mut Bytes) -> bool {
-        let aside = self.identity.snapshot_kind;
-        let Some((head, body)) = read_record(place.lsn, body, aside) else { return false };
-        if aside == Some(head.kind) {
-            let sum = body[..].try_into().unwrap_or_default();
-            self.stubs.push(Stub { len: head.body_len, sum, ..place });
+    /// Takes the next record from a batch's `bytes`, and returns its head.
+    fn read_record(&mut self, place: Stub, before: Option<&Head>, bytes: &mut Bytes) -> Option<Head> {
+        let (head, body) = records::read(bytes, before, self.identity.snapshot_kind)?;
+        if let Some(stage) = stored_aside(&head, self.identity.snapshot_kind) {
+            self.stubs.push(Stub { len: head.body_len, is_redundant: stage == SnapshotStage::Finished, ..place });
         }
         self.records.push_back(Record { lsn: place.lsn, head, body: Payload::from(body) });
-        true
+        Some(head)
     }
 
     /// Notes that records up to `lsn` were acknowledged. Losing any of their batches would make the log corrupt, so the
@@ -281,18 +286,21 @@ impl<'a, F: Pieces> Reader<'a, F> {
         Ok(())
     }
 
-    /// Loads the needed snapshots. Returns the first one that cannot be read.
+    /// Loads the needed snapshots. Returns the first one that cannot be read. A redundant one stays empty instead, and its
+    /// protocol refuses a log that was released for it.
     fn fill_stubs(&mut self) -> Result<Option<Stub>, WalError> {
         let release = self.release();
         let mut filled = Vec::new();
         for stub in self.stubs.iter().filter(|stub| stub.lsn >= release) {
             match self.body_of(stub)? {
                 Some(body) => filled.push((stub.lsn, body)),
+                None if stub.is_redundant => filled.push((stub.lsn, Bytes::new())),
                 None => return Ok(Some(*stub)),
             }
         }
         for (lsn, body) in filled {
             if let Ok(index) = self.records.binary_search_by_key(&lsn, |record| record.lsn) {
+                self.records[index].head.body_len = body.len() as u32;
                 self.records[index].body = body.into();
             }
         }
@@ -306,7 +314,7 @@ impl<'a, F: Pieces> Reader<'a, F> {
         let file = &snapshots[index].1;
         let path = self.image.dir.join(snapshot_name(stub.lsn));
         let file = file.read(0, file.len()).map_err(WalError::io(&path, "reading it"))?;
-        let body = snapshot_body(self.identity, stub.lsn, &stub.sum, &file);
+        let body = snapshot_body(self.identity, stub.lsn, &file);
         Ok(body.filter(|body| body.len() == stub.len as usize))
     }
 

@@ -1,6 +1,5 @@
 //! A thread for slow file operations: preparing segments, writing snapshots, and removing files that are no longer needed.
-//! The node's thread thus never waits for the directory. Tasks run in order, so later ones wait for a large snapshot; no
-//! record after that snapshot can be acknowledged before it anyway.
+//! The node's thread thus never waits for the directory. A thread's tasks run in order.
 
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, Write as _};
@@ -8,17 +7,18 @@ use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::mpsc::{Receiver, Sender, TryRecvError, channel};
+use std::sync::mpsc::{Receiver, Sender, channel};
 use std::thread::JoinHandle;
 
-use quorumbench_protocols::Lsn;
+use quorumbench_protocols::{Lsn, Payload};
 use quorumbench_transports::helpers;
-use quorumbench_transports::storage::FileBytes;
-use rustix::fs::{FallocateFlags, StatVfs};
+use rustix::fs::{Advice, FallocateFlags, StatVfs};
+use zerocopy::IntoBytes;
 
+use super::Identity;
 use super::directory::{self, UNFINISHED_SEGMENT, segment_name, snapshot_name, unfinished_snapshot_name};
 use super::error::WalError;
-use super::format::DIRECT_BLOCK;
+use super::format::{DIRECT_BLOCK, SnapshotHeader};
 
 /// A segment open for writing.
 #[derive(Clone, Debug)]
@@ -39,7 +39,7 @@ pub(super) enum SegmentTask {
     /// Remove a segment.
     Remove(PathBuf),
     /// Write a record's snapshot to its own file, which gets its final name when complete.
-    SetAside(Lsn, FileBytes),
+    SetAside(Identity, Lsn, Payload),
     /// Remove the snapshots of these records.
     Forget(Vec<Lsn>),
 }
@@ -76,8 +76,11 @@ pub(super) struct FileOptions {
 /// and sync walks all blocks of the folios that it touches.
 const MAX_ZEROS_BYTES: u64 = 64 << 10;
 
+/// The bytes of a snapshot that are synced at a time. The log's syncs wait behind them, and their page cache is used again.
+const SNAPSHOT_PART_BYTES: usize = 1 << 20;
+
 impl SegmentThread {
-    pub(super) fn start(file_options: FileOptions) -> Result<Self, WalError> {
+    pub(super) fn start(name: &'static str, file_options: FileOptions) -> Result<Self, WalError> {
         let (tasks, to_do) = channel::<SegmentTask>();
         let (report, done) = channel();
         let (dir, written) = (file_options.dir.clone(), Arc::clone(&file_options.written));
@@ -90,8 +93,8 @@ impl SegmentThread {
                 }
             }
         };
-        let thread = helpers::spawn("wal-segments", Box::new(work));
-        let thread = thread.map_err(WalError::io(&dir, "starting the thread that prepares segments"))?;
+        let thread = helpers::spawn(name, Box::new(work));
+        let thread = thread.map_err(WalError::io(&dir, "starting a thread for its files"))?;
         Ok(Self { tasks: Some(tasks), done, thread: Some(thread), written })
     }
 
@@ -109,11 +112,8 @@ impl SegmentThread {
     }
 
     /// Returns the next completed task, or the error that ended the thread.
-    pub(super) fn done(&self) -> Result<Option<Done>, WalError> {
-        match self.done.try_recv() {
-            Ok(outcome) => outcome.map(Some),
-            Err(TryRecvError::Empty | TryRecvError::Disconnected) => Ok(None),
-        }
+    pub(super) fn done(&self) -> Option<Result<Done, WalError>> {
+        self.done.try_recv().ok()
     }
 }
 
@@ -133,7 +133,9 @@ impl FileOptions {
                 self.prepare(sequence, bytes, from.as_deref()).map(Done::Prepared).map(Some)
             }
             SegmentTask::Remove(path) => directory::remove(&path).map(|()| None),
-            SegmentTask::SetAside(lsn, bytes) => self.set_aside(lsn, &bytes).map(|()| Some(Done::SetAside(lsn))),
+            SegmentTask::SetAside(identity, lsn, body) => {
+                self.set_aside(&identity, lsn, &body).map(|()| Some(Done::SetAside(lsn)))
+            }
             SegmentTask::Forget(lsns) => {
                 lsns.iter().try_for_each(|&lsn| directory::remove(&self.dir.join(snapshot_name(lsn))))?;
                 Ok(None)
@@ -178,14 +180,23 @@ impl FileOptions {
         format!("preallocating {bytes} bytes in {}", self.dir.display())
     }
 
-    fn set_aside(&self, lsn: Lsn, bytes: &FileBytes) -> Result<(), WalError> {
+    fn set_aside(&self, identity: &Identity, lsn: Lsn, body: &Payload) -> Result<(), WalError> {
         let (from, to) = (self.dir.join(unfinished_snapshot_name(lsn)), self.dir.join(snapshot_name(lsn)));
         let mut file = File::create(&from).map_err(WalError::io(&from, "creating it"))?;
-        let written = bytes.runs(0).try_for_each(|run| file.write_all(run));
-        written.map_err(WalError::io(&from, "writing it"))?;
-        self.written.fetch_add(bytes.len() as u64, Ordering::Relaxed);
-        if self.sync {
-            file.sync_data().map_err(WalError::io(&from, "syncing it"))?;
+        let header = SnapshotHeader::new(identity, lsn, body.pieces());
+        let parts = body.pieces().iter().flat_map(|piece| piece.chunks(SNAPSHOT_PART_BYTES));
+        let mut parts = std::iter::once(header.as_bytes()).chain(parts).peekable();
+        let mut unsynced = 0;
+        while let Some(part) = parts.next() {
+            file.write_all(part).map_err(WalError::io(&from, "writing it"))?;
+            self.written.fetch_add(part.len() as u64, Ordering::Relaxed);
+            unsynced += part.len();
+            if self.sync && (unsynced >= SNAPSHOT_PART_BYTES || parts.peek().is_none()) {
+                file.sync_data().map_err(WalError::io(&from, "syncing it"))?;
+                // This is only advice, so its failure costs nothing but memory.
+                let _ = rustix::fs::fadvise(&file, 0, None, Advice::DontNeed);
+                unsynced = 0;
+            }
         }
         fs::rename(&from, &to).map_err(WalError::io(&from, "naming it"))?;
         self.sync_names()

@@ -5,12 +5,13 @@ use std::os::unix::fs::FileExt;
 use std::path::Path;
 
 use bytes::Bytes;
-use quorumbench_protocols::{Head, Lsn, Nanos, NodeId, Prng, Record};
+use quorumbench_protocols::{Head, Lsn, Nanos, NodeId, Payload, Prng, Record, SnapshotStage};
 use tempfile::TempDir;
 
 use super::directory::{Entry, Image, MARK, list, segment_name, snapshot_name, unfinished_snapshot_name};
 use super::open::cut;
 use super::reader::Reader;
+use super::records::pack;
 use super::recovery::{Heed, Scan, openings, read_marks, scan};
 use super::{Identity, Options, Problem, Wal};
 use quorumbench_transports::storage::{FileWrite, FileWritten};
@@ -59,6 +60,8 @@ struct Lab {
     released: Lsn,
     /// The marks as they were when the log was opened. None was synced since.
     marks: Vec<u8>,
+    /// The snapshots whose files the log did not know to be complete at the last crash.
+    unstored: Vec<Lsn>,
     /// Snapshots that had no final name at a crash.
     torn_snapshots: u32,
     now: Nanos,
@@ -89,6 +92,7 @@ impl Lab {
             acknowledged,
             released,
             marks,
+            unstored: Vec::new(),
             torn_snapshots: 0,
             now,
         }
@@ -110,9 +114,23 @@ impl Lab {
                 _ => (1, 30),
             };
             let len = self.prng.below(len) as usize;
-            let record = record(lsn, kind, len, &mut self.prng);
+            let mut record = record(lsn, kind, len, &mut self.prng);
+            if kind == SNAPSHOT_KIND {
+                let stages = [SnapshotStage::Whole, SnapshotStage::Begun, SnapshotStage::Finished];
+                record.head = stages[self.prng.below(3) as usize].mark(record.head);
+            }
             self.written.push(record.clone());
             records.push(record);
+        }
+        if self.prng.below(4) == 0 {
+            let mut first = record(Lsn(self.written.len() as u64 + 1), 1, 30, &mut self.prng);
+            let bodies = vec![first.body.clone(); 1 + self.prng.below(40) as usize];
+            pack(first.lsn, &first.head, [1, 0, 0, 0, 0, 0], &mut bodies.iter(), &mut records);
+            for _ in bodies {
+                self.written.push(first.clone());
+                first.lsn += 1;
+                first.head.words[0] += 1;
+            }
         }
         let now = self.now;
         self.wal().append(now, &mut records).expect("a log that works");
@@ -175,6 +193,7 @@ impl Lab {
 
     /// Simulates a power failure: any blocks of the writes in flight may be missing, and some are incomplete.
     fn crash(&mut self) {
+        self.unstored = self.wal().unstored_snapshots().collect();
         self.wal = None;
         let all = self.prng.below(4);
         for FileWrite { file, offset, bytes, .. } in std::mem::take(&mut self.pending) {
@@ -200,10 +219,13 @@ impl Lab {
         fs::write(path, marks).expect("marks");
     }
 
-    /// Leaves some snapshots that are not acknowledged without a final name, some incomplete, and some missing.
+    /// Leaves some snapshots that are not acknowledged, or not stored, without a final name, some incomplete, and some missing.
     fn crash_while_set_aside(&mut self) {
         let dir = self.dir.path();
-        for Record { lsn, .. } in &self.written[self.acknowledged.0 as usize..] {
+        for Record { lsn, head, body } in &mut self.written {
+            if *lsn <= self.acknowledged && !self.unstored.contains(lsn) {
+                continue;
+            }
             let (named, unfinished) = (dir.join(snapshot_name(*lsn)), dir.join(unfinished_snapshot_name(*lsn)));
             let Ok(whole) = fs::metadata(&named).map(|file| file.len()) else { continue };
             self.torn_snapshots += 1;
@@ -215,6 +237,9 @@ impl Lab {
                     let file = fs::OpenOptions::new().write(true).open(&unfinished).expect("a snapshot");
                     file.set_len(if torn == 3 { whole } else { self.prng.below(whole + 1) }).expect("a cut");
                 }
+            }
+            if !named.exists() && SnapshotStage::of(head, IDENTITY.snapshot_kind) == Some(SnapshotStage::Finished) {
+                (head.body_len, *body) = (0, Payload::EMPTY);
             }
         }
     }
@@ -234,6 +259,7 @@ impl Lab {
     fn check(&self, scan: &Scan) {
         assert!(scan.last >= self.acknowledged, "{} were acknowledged and {} are there", self.acknowledged, scan.last);
         assert!(scan.release <= self.released);
+        assert!(self.unstored.iter().all(|&lsn| scan.release < lsn), "a release has not waited for its snapshot");
         let from = scan.release.0.max(1) as usize - 1;
         let expected = &self.written[from..scan.last.0 as usize];
         let records = &scan.recovered.records;
@@ -270,6 +296,7 @@ impl Lab {
         drop(wal);
         self.written.truncate(last.0 as usize);
         self.acknowledged = last;
+        self.unstored.clear();
         let again = self.scan();
         assert_eq!((again.last, &again.recovered.cut), (last, &None), "cut off for good");
         self.check(&again);

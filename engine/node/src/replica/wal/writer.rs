@@ -5,15 +5,16 @@ use std::fs::File;
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use quorumbench_protocols::{Lsn, Nanos, Record};
+use quorumbench_protocols::{Lsn, Nanos, Record, SnapshotStage};
 use quorumbench_transports::gather::Gather;
 use quorumbench_transports::storage::{FileBytes, FileWrite, FileWritten};
 use zerocopy::IntoBytes;
 
-use super::batch::{Extent, Fill as _, Waiting, snapshot_file};
+use super::batch::{Extent, Waiting, pad};
 use super::directory::{MARK, segment_name};
 use super::error::WalError;
-use super::format::{BatchHeader, Mark, SegmentHeader, SnapshotHeader};
+use super::format::{BatchHeader, Mark, SegmentHeader};
+use super::records::stored_aside;
 use super::segment_thread::{Done, FileOptions, Segment, SegmentTask, SegmentThread};
 use super::stats::WalStats;
 use super::{Identity, Options, WalDurability};
@@ -27,10 +28,11 @@ pub struct Wal {
     options: Options,
     identity: Identity,
     block: u32,
+    /// Prepares segments. A batch may wait for that, so slow work goes to the other thread.
     segment_thread: SegmentThread,
+    /// Writes and removes snapshots.
+    snapshot_thread: SegmentThread,
     waiting: Waiting,
-    /// The last record appended.
-    last: Lsn,
     current: Segment,
     /// The next segment, once it is prepared.
     next: Option<Segment>,
@@ -46,8 +48,8 @@ pub struct Wal {
     flights: VecDeque<Flight>,
     /// The number of the first batch in flight.
     first_flight: u64,
-    /// Snapshots being written, in order. Their records and all later ones are not durable before them.
-    aside: VecDeque<Lsn>,
+    /// Snapshots being written, in order.
+    aside: VecDeque<Aside>,
     /// Snapshots on disk.
     snapshots: VecDeque<Lsn>,
     /// The last durable record.
@@ -60,6 +62,16 @@ pub struct Wal {
     polled: Nanos,
     stats: WalStats,
     failed: Option<WalError>,
+}
+
+/// A snapshot whose file is being written.
+#[derive(Debug)]
+struct Aside {
+    lsn: Lsn,
+    /// True if earlier records hold the same state.
+    is_redundant: bool,
+    /// The release that waits for it.
+    release: Lsn,
 }
 
 /// The first record still needed.
@@ -129,14 +141,15 @@ const MARK_NS: u64 = 1_000_000;
 impl Wal {
     pub(super) fn start(options: Options, identity: Identity, start: Start) -> Result<Self, WalError> {
         let Start { file_options, block, current, closed, spares, last, release, snapshots, marks } = start;
-        let segment_thread = SegmentThread::start(file_options)?;
+        let segment_thread = SegmentThread::start("wal-segments", file_options.clone())?;
+        let snapshot_thread = SegmentThread::start("wal-snapshots", file_options)?;
         let mut wal = Self {
             options,
             identity,
             block,
             segment_thread,
-            waiting: Waiting::default(),
-            last,
+            snapshot_thread,
+            waiting: Waiting::new(last, identity.snapshot_kind),
             current,
             next: None,
             stalled: false,
@@ -168,23 +181,21 @@ impl Wal {
     /// # Panics
     /// If the records do not directly follow the last one.
     pub fn append(&mut self, now: Nanos, records: &mut Vec<Record>) -> Result<(), WalError> {
-        self.stats.records += records.len() as u64;
-        for record in records.drain(..) {
-            assert_eq!(record.lsn, self.last + 1, "a journal without a gap");
-            self.last = record.lsn;
-            self.waiting.push(now, record, self.identity.snapshot_kind);
-        }
+        let before = self.waiting.last();
+        self.waiting.append(now, records);
+        self.stats.records += self.waiting.last().saturating_since(before);
         self.check()
     }
 
     /// Releases the records before `before`, which must be a snapshot whose record and all earlier ones are durable. Their
-    /// segments are recycled once a batch that contains the release is durable.
+    /// segments are recycled once the snapshots so far have their files, and a batch that contains the release is durable.
     pub fn release(&mut self, before: Lsn) {
-        self.release.requested = self.release.requested.max(before);
+        let release = self.aside.back_mut().map_or(&mut self.release.requested, |aside| &mut aside.release);
+        *release = before.max(*release);
     }
 
     /// Adds the writes that are due to `writes`: batches, up to the limit in flight, and a mark. Returns the last durable
-    /// record if it has advanced, which also happens when the segment thread completes a snapshot.
+    /// record if it has advanced, which also happens when the file of a snapshot is complete.
     ///
     /// # Errors
     /// If the log has failed, now or earlier.
@@ -265,16 +276,21 @@ impl Wal {
 
     /// Returns whether everything is durable and marked.
     pub fn is_idle(&self) -> bool {
-        self.durable == self.last && !self.marks.under_way && !self.lacks_mark()
+        !self.has_pending() && !self.marks.under_way && !self.lacks_mark()
     }
 
     /// Returns whether a record is not durable yet.
     pub fn has_pending(&self) -> bool {
-        self.durable < self.last
+        self.durable < self.waiting.last()
     }
 
     pub fn is_writing_snapshot(&self) -> bool {
         !self.aside.is_empty()
+    }
+
+    #[cfg(test)]
+    pub(super) fn unstored_snapshots(&self) -> impl Iterator<Item = Lsn> {
+        self.aside.iter().map(|aside| aside.lsn)
     }
 
     /// Counters since the log was opened.
@@ -283,7 +299,14 @@ impl Wal {
     }
 
     pub(super) fn waits_for_segment(&self) -> bool {
-        self.stalled || !self.aside.is_empty()
+        self.stalled || self.awaited_snapshot().is_some()
+    }
+
+    /// Returns the first snapshot whose record and all later ones are not durable before its file is. The log goes on beside one
+    /// redundant snapshot. A second one waits, or a slow disk would let them pile up in memory.
+    fn awaited_snapshot(&self) -> Option<Lsn> {
+        let is_passed = self.aside.front().is_some_and(|first| first.is_redundant);
+        self.aside.get(usize::from(is_passed)).map(|aside| aside.lsn)
     }
 
     fn check(&self) -> Result<(), WalError> {
@@ -317,7 +340,7 @@ impl Wal {
 
     fn extent(&self) -> Extent {
         let most = self.options.least_segment(self.block) as usize - self.block as usize;
-        self.waiting.extent(self.options.max_batch, most, self.identity.snapshot_kind)
+        self.waiting.extent(self.options.max_batch, most)
     }
 
     /// Bytes of a batch on disk.
@@ -334,7 +357,7 @@ impl Wal {
         let needed = u64::from(self.block) + padded;
         match self.next.take() {
             Some(next) if next.len >= needed => {
-                let last = self.waiting.first().map_or(self.last, |first| first - 1);
+                let last = self.waiting.first() - 1;
                 let segment = std::mem::replace(&mut self.current, next);
                 self.closed.push_back(Closed { segment, last });
                 self.prepare_next();
@@ -358,15 +381,16 @@ impl Wal {
     }
 
     fn take_done(&mut self) -> Result<(), WalError> {
-        while let Some(done) = self.segment_thread.done().map_err(|error| self.fail(error))? {
-            match done {
+        while let Some(done) = self.segment_thread.done().or_else(|| self.snapshot_thread.done()) {
+            match done.map_err(|error| self.fail(error))? {
                 Done::Prepared(segment) => {
                     self.next = Some(segment);
                     self.stalled = false;
                 }
                 Done::SetAside(lsn) => {
                     self.stats.syncs += u64::from(self.syncs());
-                    self.aside.pop_front();
+                    let release = self.aside.pop_front().map_or(Lsn::ZERO, |aside| aside.release);
+                    self.release.requested = self.release.requested.max(release);
                     self.snapshots.push_back(lsn);
                 }
             }
@@ -374,34 +398,27 @@ impl Wal {
         Ok(())
     }
 
-    /// Builds a batch, and queues its snapshots for the segment thread.
+    /// Builds a batch, and queues its snapshots to be written.
     fn batch(&mut self, now: Nanos, extent: Extent) -> FileWrite {
         let mut bytes = self.buffers.pop().unwrap_or_else(|| FileBytes::new(self.options.direct));
-        let first = self.waiting.first().unwrap_or(self.last + 1);
+        let (first, last) = (self.waiting.first(), extent.last);
         let run = self.identity.run;
         let Segment { sequence, len, at, .. } = self.current;
         if at == 0 {
-            bytes.push_segment_header(&SegmentHeader::new(&self.identity, self.block, sequence, first, len));
+            bytes.extend_from_slice(SegmentHeader::new(&self.identity, self.block, sequence, first, len).as_bytes());
+            pad(&mut bytes, self.block);
         }
         if self.release.requested <= self.durable {
             self.release.written = self.release.requested;
         }
         let release = self.release.written;
-        let header = BatchHeader::new(run, sequence, first, extent.count, extent.bytes as u64, self.durable, release);
-        bytes.push_batch_header(&header);
-        let mut waiting = std::mem::take(&mut self.waiting);
-        for record in waiting.take(extent) {
-            if self.identity.snapshot_kind == Some(record.head.kind) {
-                let snapshot = SnapshotHeader::new(&self.identity, record.lsn, record.body.pieces());
-                bytes.push_stub(&record, &snapshot);
-                self.aside.push_back(record.lsn);
-                self.segment_thread.leave(SegmentTask::SetAside(record.lsn, snapshot_file(&record, &snapshot)));
-            } else {
-                bytes.push_record(&record);
-            }
+        let header = BatchHeader::new(run, sequence, first, (last.0 + 1 - first.0) as u32, self.durable, release);
+        for Record { lsn, head, body } in self.waiting.encode(extent, header, &mut bytes) {
+            let is_redundant = stored_aside(&head, self.identity.snapshot_kind) == Some(SnapshotStage::Finished);
+            self.aside.push_back(Aside { lsn, is_redundant, release: Lsn::ZERO });
+            self.snapshot_thread.leave(SegmentTask::SetAside(self.identity, lsn, body));
         }
-        self.waiting = waiting;
-        bytes.pad(self.block as usize);
+        pad(&mut bytes, self.block);
         let padded = bytes.len() as u64;
         self.current.at += padded;
         // The batch records the same as a mark.
@@ -409,7 +426,6 @@ impl Wal {
         self.stats.batches += 1;
         self.stats.bytes += padded;
         let id = (self.first_flight + self.flights.len() as u64) << 1 | BATCH;
-        let last = first + u64::from(extent.count) - 1;
         self.flights.push_back(Flight { segment: sequence, last, release, begun: now, written: false });
         FileWrite { id, file: Arc::clone(&self.current.file), offset: at, bytes, sync: self.syncs() }
     }
@@ -444,7 +460,7 @@ impl Wal {
     /// Removes durable batches from those in flight. A batch is durable once it and everything before it is written.
     fn advance(&mut self) -> Option<Lsn> {
         let before = self.durable;
-        let aside = self.aside.front().copied();
+        let aside = self.awaited_snapshot();
         while let Some(&Flight { last, release, written: true, .. }) = self.flights.front()
             && aside.is_none_or(|lsn| last < lsn)
         {
@@ -477,7 +493,7 @@ impl Wal {
         let gone: Vec<_> = self.snapshots.iter().copied().filter(|&lsn| lsn < release).collect();
         if !gone.is_empty() {
             self.snapshots.retain(|&lsn| lsn >= release);
-            self.segment_thread.leave(SegmentTask::Forget(gone));
+            self.snapshot_thread.leave(SegmentTask::Forget(gone));
         }
     }
 

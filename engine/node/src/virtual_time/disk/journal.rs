@@ -1,32 +1,44 @@
 //! Journal on a simulated disk: what a crash leaves of it, and what a restarted node reads.
 //!
-//! A crash keeps the longest durable prefix, and whatever of the rest can be read back: the journal is encoded as bytes in
-//! the format of the real log, with holes and torn writes, and read up to the first wrong checksum.
+//! A crash keeps the longest durable prefix, and whatever of the rest can be read back: the journal is encoded as bytes,
+//! with holes and torn writes, and read up to the first wrong checksum. Each record has its own, so a crash can end the journal at
+//! any record. As in the real log, the body of a node's own snapshot is stored some time after its record is durable.
 
-use bytes::{Buf, Bytes};
+use crc32c::crc32c;
 use quorumbench_protocols::mutant::Mutant;
-use quorumbench_protocols::{Lsn, Nanos, Record};
-use zerocopy::IntoBytes;
+use quorumbench_protocols::{Head, Lsn, Nanos, Payload, Record, SnapshotStage};
+use zerocopy::{FromBytes, IntoBytes};
 
 use super::{Disk, Written};
-use crate::replica::wal::format::{read_record, seal};
 use crate::virtual_time::fault::SimFault;
 
 /// Error for a damaged durable record. The node that owns it must no longer take part.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Rotten;
 
+/// The mean number of writes that the log takes while a snapshot is stored.
+const MEAN_SNAPSHOT_WRITES: u64 = 8;
+
 impl Disk {
-    /// Writes the records of a turn, and keeps them.
-    pub fn append(&mut self, records: &mut Vec<Record>) {
-        if let Some(written) = Written::of(records) {
-            self.write(written);
+    /// Writes the records of a turn, and keeps them. Those of `snapshot_kind` hold snapshots.
+    pub fn append(&mut self, records: &mut Vec<Record>, snapshot_kind: Option<u8>) {
+        let Some(written) = Written::of(records) else { return };
+        self.write(written);
+        if !self.unstored.is_empty() && self.prng.below(MEAN_SNAPSHOT_WRITES) == 0 {
+            self.unstored.clear();
+            self.release(self.held_release);
         }
+        let is_own = |record: &&Record| SnapshotStage::of(&record.head, snapshot_kind) == Some(SnapshotStage::Finished);
+        self.unstored.extend(records.iter().filter(is_own).map(|record| record.lsn));
         self.records.append(records);
     }
 
-    /// Removes all records before `begin`.
+    /// Removes all records before `begin`, once all snapshots are stored.
     pub fn release(&mut self, begin: Lsn) {
+        if !self.unstored.is_empty() {
+            self.held_release = begin;
+            return;
+        }
         let gone = self.records.partition_point(|record| record.lsn < begin);
         self.records.drain(..gone);
     }
@@ -49,7 +61,13 @@ impl Disk {
             image[kept..].fill(0);
         }
         self.injected[SimFault::TornTail] += u64::from(image.iter().any(|&byte| byte != 0));
-        self.cut(durable + readable(image.into()));
+        self.cut(durable + readable(&image));
+        for lsn in std::mem::take(&mut self.unstored) {
+            if let Ok(at) = self.records.binary_search_by_key(&lsn, |record| record.lsn) {
+                (self.records[at].head.body_len, self.records[at].body) = (0, Payload::EMPTY);
+            }
+        }
+        self.held_release = Lsn::ZERO;
         if self.mutant.is(Mutant::R16) {
             self.cut(0);
         }
@@ -75,7 +93,7 @@ impl Disk {
         encode(&self.records[victim], &mut image);
         let at = self.prng.below(image.len() as u64) as usize;
         image[at] ^= 1 << self.prng.below(8);
-        self.rotten = readable(image.into()) == 0;
+        self.rotten = readable(&image) == 0;
         if self.rotten && self.mutant.is(Mutant::R17) {
             self.cut(victim);
             self.rotten = false;
@@ -97,19 +115,23 @@ fn up_to(records: &[Record], last: Lsn) -> usize {
     records.partition_point(|record| record.lsn <= last)
 }
 
-/// Encodes a record in the format of the real log. Its number comes first, which the real log has in the header of a batch.
+/// Appends a record's head and body, and their checksum.
 fn encode(record: &Record, image: &mut Vec<u8>) {
-    image.extend_from_slice(&record.lsn.0.to_le_bytes());
-    image.extend_from_slice(seal(record.lsn, &record.head, record.body.pieces()).as_bytes());
+    let start = image.len();
+    image.extend_from_slice(Head { body_len: record.body.len() as u32, ..record.head }.as_bytes());
     record.body.pieces().iter().for_each(|piece| image.extend_from_slice(piece));
+    let crc = crc32c(&image[start..]);
+    image.extend_from_slice(&crc.to_le_bytes());
 }
 
 /// Returns the number of records that can be read from the start of `image`.
-fn readable(mut image: Bytes) -> usize {
+fn readable(mut image: &[u8]) -> usize {
     let mut count = 0;
-    while let Ok(lsn) = image.try_get_u64_le()
-        && read_record(Lsn(lsn), &mut image, None).is_some()
+    while let Ok((head, _)) = Head::read_from_prefix(image)
+        && let Some((record, rest)) = image.split_at_checked(Head::BYTES + head.body_len as usize)
+        && let Some(rest) = rest.strip_prefix(&crc32c(record).to_le_bytes())
     {
+        image = rest;
         count += 1;
     }
     count
@@ -117,7 +139,8 @@ fn readable(mut image: Bytes) -> usize {
 
 #[cfg(test)]
 mod tests {
-    use quorumbench_protocols::{Head, Prng};
+    use bytes::Bytes;
+    use quorumbench_protocols::Prng;
 
     use super::*;
     use crate::virtual_time::disk::DiskOptions;
@@ -132,7 +155,7 @@ mod tests {
     fn disk(torn: bool, writes: u64, synced: &[u64], seed: u64) -> Disk {
         let mut disk = Disk::new(DiskOptions { torn, ..DiskOptions::default() }, Prng::new(seed));
         for write in 0..writes {
-            disk.append(&mut vec![record(2 * write + 1), record(2 * write + 2)]);
+            disk.append(&mut vec![record(2 * write + 1), record(2 * write + 2)], None);
             disk.sync(Nanos(write)).expect("syncs overlap");
         }
         synced.iter().for_each(|&last| {

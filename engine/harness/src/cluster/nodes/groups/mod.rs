@@ -268,7 +268,7 @@ impl<P: Protocol + Send, M: Machine> Replica for Groups<P, M> {
     }
 
     fn reserve(&mut self, footprint: Footprint) {
-        self.nodes.iter_mut().for_each(|node| node.reserve(footprint));
+        self.nodes.iter_mut().for_each(|node| node.reserve(footprint.keys, footprint.entry_bytes));
     }
 
     fn preload(&mut self, group: u16, head: &BatchHead, body: &Payload) {

@@ -126,16 +126,6 @@ impl Arena {
         }
     }
 
-    /// Returns the place after an entry. The first entry is at the default address.
-    pub(super) fn after(&self, address: Address) -> Address {
-        let end = address.offset() + self.entry(address).size();
-        if end < self.chunks[address.chunk()].len() {
-            Address::new(address.chunk(), end)
-        } else {
-            Address::new(address.chunk() + 1, 0)
-        }
-    }
-
     #[cfg(test)]
     pub(super) fn capacity(&self) -> usize {
         self.chunks.iter().chain(&self.reserved).map(Vec::capacity).sum()

@@ -79,6 +79,12 @@ impl Index {
         shard.position(hash, is_wanted).map(|(bucket, at)| Address::in_low_bits(shard.buckets[bucket].slots[at]))
     }
 
+    /// Lists the slots of a shard that are in use.
+    pub(super) fn slots(&self, shard: usize) -> impl Iterator<Item = u64> {
+        let all = self.shards[shard].buckets.iter().flat_map(|bucket| bucket.tags.into_iter().zip(bucket.slots));
+        all.filter(|&(tag, _)| tag != 0).map(|(_, slot)| slot)
+    }
+
     /// Asks for the memory of the bucket of `hash`.
     #[inline(always)]
     pub(super) fn fetch(&self, hash: u64) {
@@ -181,7 +187,7 @@ impl Bucket {
 }
 
 #[inline(always)]
-fn shard_of(hash: u64) -> usize {
+pub(super) fn shard_of(hash: u64) -> usize {
     hash as usize % SHARDS
 }
 
@@ -190,11 +196,11 @@ fn tag_of(hash: u64) -> u8 {
     ((hash >> 8) as u8).max(1)
 }
 
-fn slot_of(hash: u64, address: Address) -> u64 {
+pub(super) fn slot_of(hash: u64, address: Address) -> u64 {
     hash >> Address::BITS << Address::BITS | address.0
 }
 
-const SHARDS: usize = 256;
+pub(super) const SHARDS: usize = 256;
 const BUCKET_SLOTS: usize = 7;
 const OVERFLOWS: usize = BUCKET_SLOTS;
 /// The keys in [`SHARDS`] buckets at which the first shard doubles: 4.5 in a bucket. For the last shard it is 5.5.

@@ -3,7 +3,7 @@
 //! - A key and its value lie side by side in the [`arena`], and a write of the same length happens in place.
 //! - The [`index`] grows in small parts, and entries never move for it.
 //! - [`Table::fetch_slot`] and [`Table::fetch_entry`] ask for the memory of a key before it is needed.
-//! - A snapshot takes many short steps. Meanwhile a write leaves the old entry to the snapshot, and adds a new one.
+//! - A snapshot takes many short steps. Until it has passed a key, a write leaves the old entry to it, and adds a new one.
 //!
 //! The hash has no random seed, so that the same commands take the same instructions in every run.
 
@@ -12,8 +12,8 @@ mod index;
 mod walk;
 
 use arena::{Address, Arena, State};
-use index::Index;
-use walk::{MISS_COST, Walk};
+use index::{Index, SHARDS, shard_of, slot_of};
+use walk::Walk;
 
 /// A map from keys of at most 65,535 bytes to values.
 #[derive(Debug, Default)]
@@ -24,9 +24,7 @@ pub(super) struct Table {
     /// Bytes of all keys and values.
     bytes: usize,
     /// The walk of the snapshot under way.
-    walk: Option<Walk>,
-    /// Entries that became fresh or retired during that walk, and must become live or free after it.
-    unsettled: Vec<Address>,
+    walk: Option<Box<Walk>>,
 }
 
 /// The hash of a key, and a guess of its entry. The guess may be another key's, or older than a write.
@@ -43,6 +41,12 @@ impl Lookup {
         let word = key.try_into().map_or_else(|_| folded(key), u64::from_le_bytes);
         Self { hash: mix(mix(word)), guess: Address::default() }
     }
+}
+
+/// Returns the rank of a key in a snapshot. Keys of the same rank are in the order of their bytes.
+pub(super) fn rank(key: &[u8]) -> (usize, u64) {
+    let hash = Lookup::new(key).hash;
+    (shard_of(hash), hash >> Address::BITS)
 }
 
 /// Returns one word for a key of any length.
@@ -81,8 +85,9 @@ impl Table {
     #[inline(always)]
     pub(super) fn put(&mut self, key: &[u8], lookup: Lookup, head: &[u8], tail: &[u8]) {
         let len = head.len() + tail.len();
+        let is_ahead = self.is_ahead_of_walk(lookup.hash);
         let value = match self.arena.live_value_mut(lookup.guess, key, len) {
-            Some(value) if self.walk.is_none() => value,
+            Some(value) if !is_ahead => value,
             _ => self.writable(key, lookup.hash, len),
         };
         value[..head.len()].copy_from_slice(head);
@@ -93,40 +98,30 @@ impl Table {
     pub(super) fn remove(&mut self, key: &[u8], lookup: Lookup) -> bool {
         let Some(old) = self.search(key, lookup.hash) else { return false };
         self.index.remove(lookup.hash, old);
-        self.release(old);
+        self.release(lookup.hash, old);
         true
     }
 
     /// Takes the next step of a snapshot, about as long as copying `budget` bytes, and returns whether it was the last. Together
-    /// the steps visit the keys and values that the table had at the first of them, in the order of the keys.
+    /// the steps visit the keys and values that the table had at the first of them, by [`rank`].
     /// `visit` returns any further bytes that an entry counts for.
-    pub(super) fn snapshot_step(&mut self, mut budget: usize, mut visit: impl FnMut(&[u8], &[u8]) -> usize) -> bool {
-        if !self.is_taking_snapshot() {
-            self.walk = Some(Walk::new(self.len, State::Fresh));
-        }
-        self.walk.take_if(|walk| walk.step(&self.arena, &mut budget, |entry| visit(entry.key, entry.value)));
-        let settled = self.unsettled.len().saturating_sub(budget.div_ceil(MISS_COST));
-        for address in self.unsettled.drain(settled..) {
-            match self.arena.entry(address).state {
-                State::Fresh => self.arena.set_state(address, State::Live),
-                State::Retired => self.arena.free(address),
-                State::Live | State::Free => {}
-            }
-        }
-        !self.is_taking_snapshot()
+    pub(super) fn snapshot_step(&mut self, budget: usize, mut visit: impl FnMut(&[u8], &[u8]) -> usize) -> bool {
+        let walk = self.walk.get_or_insert_with(|| Box::new(Walk::new()));
+        let is_done = walk.step(&self.index, &mut self.arena, budget, |entry| visit(entry.key, entry.value));
+        self.walk.take_if(|_| is_done);
+        is_done
     }
 
     pub(super) fn is_taking_snapshot(&self) -> bool {
-        self.walk.is_some() || !self.unsettled.is_empty()
+        self.walk.is_some()
     }
 
-    /// Visits all keys and values in the order of the keys.
+    /// Visits all keys and values by [`rank`].
     pub(super) fn visit_sorted(&self, mut visit: impl FnMut(&[u8], &[u8])) {
-        let mut budget = usize::MAX;
-        Walk::new(self.len, State::Retired).step(&self.arena, &mut budget, |entry| {
+        for slot in (0..SHARDS).flat_map(|shard| walk::sorted(self.index.slots(shard), &self.arena, State::Free)) {
+            let entry = self.arena.entry(Address::in_low_bits(slot));
             visit(entry.key, entry.value);
-            0
-        });
+        }
     }
 
     /// Begins the lookup of a key, and asks for the memory of its slot.
@@ -165,26 +160,35 @@ impl Table {
         self.index.find(hash, |address| self.arena.entry(address).key == key)
     }
 
-    fn is_in_snapshot(&self, address: Address) -> bool {
-        self.walk.is_some() && self.arena.entry(address).state == State::Live
+    /// Returns whether a snapshot has yet to finish the shard of a key.
+    #[inline(always)]
+    fn is_ahead_of_walk(&self, hash: u64) -> bool {
+        self.walk.as_ref().is_some_and(|walk| shard_of(hash) >= walk.shard)
+    }
+
+    fn is_in_snapshot(&self, hash: u64, address: Address) -> bool {
+        self.is_ahead_of_walk(hash) && self.arena.entry(address).state == State::Live
     }
 
     /// Returns a value of a key that may be written: that of its old entry, or of a new one in its place.
     #[inline(never)]
     fn writable(&mut self, key: &[u8], hash: u64, len: usize) -> &mut [u8] {
         let old = self.search(key, hash);
-        if let Some(old) = old.filter(|&old| self.arena.entry(old).value.len() == len && !self.is_in_snapshot(old)) {
+        if let Some(old) =
+            old.filter(|&old| self.arena.entry(old).value.len() == len && !self.is_in_snapshot(hash, old))
+        {
             return self.arena.value_mut(old);
         }
-        let new = self.arena.add(if self.walk.is_some() { State::Fresh } else { State::Live }, key, len);
-        if self.walk.is_some() {
-            self.unsettled.push(new);
+        let is_fresh = self.is_ahead_of_walk(hash);
+        let new = self.arena.add(if is_fresh { State::Fresh } else { State::Live }, key, len);
+        if let Some(walk) = &mut self.walk {
+            walk.has_fresh[shard_of(hash)] |= is_fresh;
         }
         self.len += 1;
         self.bytes += key.len() + len;
         if let Some(old) = old {
             self.index.replace(hash, old, new);
-            self.release(old);
+            self.release(hash, old);
         } else {
             self.index.insert(hash, new);
         }
@@ -192,13 +196,15 @@ impl Table {
     }
 
     /// Frees an entry that has left the index, or leaves it to the snapshot.
-    fn release(&mut self, old: Address) {
+    fn release(&mut self, hash: u64, old: Address) {
         let entry = self.arena.entry(old);
         self.len -= 1;
         self.bytes -= entry.key.len() + entry.value.len();
-        if self.is_in_snapshot(old) {
+        if self.is_in_snapshot(hash, old)
+            && let Some(walk) = &mut self.walk
+        {
             self.arena.set_state(old, State::Retired);
-            self.unsettled.push(old);
+            walk.retired[shard_of(hash)].push(slot_of(hash, old));
         } else {
             self.arena.free(old);
         }

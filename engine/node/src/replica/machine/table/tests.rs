@@ -18,6 +18,12 @@ fn sorted(table: &Table) -> Pairs {
     pairs
 }
 
+fn by_rank(pairs: impl IntoIterator<Item = (Vec<u8>, Vec<u8>)>) -> Pairs {
+    let mut pairs = Pairs::from_iter(pairs);
+    pairs.sort_by_cached_key(|(key, _)| (rank(key), key.clone()));
+    pairs
+}
+
 /// Keys of up to eleven bytes, many of which begin with another.
 fn random_key(prng: &mut Prng, keys: u64) -> Vec<u8> {
     let number = prng.below(keys);
@@ -47,7 +53,7 @@ fn the_table_and_its_snapshots_agree_with_a_map() {
                 }
             }
             if !table.is_taking_snapshot() {
-                expected = Pairs::from_iter(map.clone());
+                expected = by_rank(map.clone());
             }
             let budget = 100 + prng.below(4 * keys) as usize;
             if table.snapshot_step(budget, |key, value| {
@@ -60,14 +66,14 @@ fn the_table_and_its_snapshots_agree_with_a_map() {
         }
         assert!(snapshots > 1, "seed {seed}");
         assert_eq!(table.bytes(), map.iter().map(|(key, value)| key.len() + value.len()).sum::<usize>());
-        assert_eq!(sorted(&table), Pairs::from_iter(map), "seed {seed}");
+        assert_eq!(sorted(&table), by_rank(map), "seed {seed}");
     }
 }
 
 #[test]
-fn many_keys_with_one_beginning_are_sorted_in_bounded_steps() {
+fn many_keys_are_sorted_in_bounded_steps_even_if_their_ranks_tie() {
     let mut table = Table::default();
-    let mut keys: Vec<Vec<u8>> = (0..20_000).map(|number| format!("k/{number}").into_bytes()).collect();
+    let mut keys: Vec<Vec<u8>> = (0..200_000).map(|number| format!("k/{number}").into_bytes()).collect();
     keys.extend([b"".into(), b"k".into(), b"k/".into()]);
     keys.iter().for_each(|key| put(&mut table, key, b""));
     let mut visited = Vec::new();
@@ -80,7 +86,8 @@ fn many_keys_with_one_beginning_are_sorted_in_bounded_steps() {
         });
         assert!(visited.len() - before <= 1000);
     }
-    keys.sort();
+    keys.sort_by_cached_key(|key| (rank(key), key.clone()));
+    assert!(keys.windows(2).any(|pair| rank(&pair[0]) == rank(&pair[1])));
     assert_eq!(visited, keys);
 }
 
@@ -90,7 +97,7 @@ fn entries_larger_than_a_chunk_lie_between_small_ones() {
     let pairs: Pairs =
         (0..).zip([1, 5 << 20, 2, 1 << 20, 2 << 20, 0]).map(|(key, len)| (vec![key], vec![key; len])).collect();
     pairs.iter().for_each(|(key, value)| put(&mut table, key, value));
-    assert!(sorted(&table) == pairs);
+    assert!(sorted(&table) == by_rank(pairs));
 }
 
 /// Every key is written during each snapshot, which is the worst case.
