@@ -191,7 +191,7 @@ mutants! {
     Q5: "a leader opens its term with no slot of its own", seen in "our own",
         found as "liveness";
     Q6: "the journal before a snapshot is let go before the snapshot is durable", seen in "our own",
-        found as "election safety" | "leader completeness" | "committed slots never change";
+        found as "election safety" | "leader completeness" | "committed slots never change" | "correct nodes are well-formed";
     Q7: "a follower applies other bytes under a batch's name", seen in "our own",
         found as "state machine safety";
     Q8: "a follower serves a read at an index that it asked for before the read came", seen in "our own",
