@@ -518,7 +518,7 @@ pub struct Record {
     pub body: Payload,
 }
 
-/// What the record of a snapshot holds. A node's own snapshot has two records, and its journal goes on between them.
+/// The part of a snapshot that a record holds. A node's own snapshot has two records, and its journal goes on between them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum SnapshotStage {
     /// The whole snapshot. No later record is durable before it.

@@ -51,7 +51,7 @@ struct Receiver {
 /// A snapshot that has its place in the journal.
 #[derive(Clone, Debug)]
 struct Begun {
-    /// Its body has only the protocol's own bytes.
+    /// The snapshot so far, whose body has only the protocol's own bytes.
     snapshot: Snapshot,
     head: Head,
     lsn: Lsn,

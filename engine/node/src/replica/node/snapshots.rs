@@ -2,7 +2,9 @@
 //!
 //! A step of `kv` has 512 KiB, and commands are applied between steps. A step lasts about a millisecond, and longer if
 //! it waits for fresh memory or has a larger value. Unless the protocol can [begin a snapshot](Protocol::begin_snapshot), its log
-//! keeps the slots that come meanwhile, and writes them again after the snapshot. A snapshot is restored in such steps too, while the replica goes on voting and logging.
+//! keeps the slots that come meanwhile, and writes them again after the snapshot.
+//!
+//! A snapshot is restored in such steps too, while the replica goes on voting and logging.
 //! Reads and later slots wait until the restore is complete.
 
 use bytes::BytesMut;

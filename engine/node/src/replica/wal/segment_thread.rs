@@ -1,4 +1,4 @@
-//! A thread for slow file operations: preparing segments, writing snapshots, and removing files that are no longer needed.
+//! Threads for slow file operations: preparing segments, writing snapshots, and removing files that are no longer needed.
 //! The node's thread thus never waits for the directory. A thread's tasks run in order.
 
 use std::fs::{self, File, OpenOptions};
