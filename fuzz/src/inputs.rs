@@ -4,7 +4,7 @@
 use std::fs;
 use std::path::Path;
 
-use bytes::BytesMut;
+use bytes::{Bytes, BytesMut};
 use quorumbench_cli::fuzzing::{described_session, is_connection_string, is_history, is_printed, is_slot, is_trace};
 use quorumbench_cli::tune::{RunKind, Slo};
 use quorumbench_config::spec::Spec;
@@ -12,10 +12,12 @@ use quorumbench_harness::results::decode_histogram;
 use quorumbench_machines::host::doctor::{Counts, examine};
 use quorumbench_machines::host::{Root, Tuning};
 use quorumbench_machines::remote::HostList;
+use quorumbench_node::load::packing::Unpacker;
 use quorumbench_node::replica::machine::{Kv, Machine};
 use quorumbench_node::replica::session::Sessions;
 use quorumbench_protocols::commit::Bank;
 use quorumbench_protocols::crdt::{Encoded, LwwMap, MapOperations, OrSet, PnCounter, SetOperations};
+use quorumbench_protocols::{Frame, Head};
 
 /// A sample, and a parser that returns whether it takes some bytes.
 pub type Parser = (&'static str, fn(&[u8]) -> bool);
@@ -51,6 +53,7 @@ pub const PARSERS: &[Parser] = &[
     ("", |mut bytes| Sessions::decode(&mut bytes).is_some()),
     // The head of a bundle of two batches.
     ("", |bytes| is_slot(&[&[0xff; 4][..], &2_u32.to_le_bytes(), &[0xff; 8], &[0; 8], bytes].concat())),
+    ("\x03\x07\x02\0ab\0\0\x01\0c", unpacks),
     ("", restores::<Kv>),
     ("", restores::<Bank>),
     ("", decodes::<LwwMap>),
@@ -59,6 +62,18 @@ pub const PARSERS: &[Parser] = &[
     ("", decodes::<PnCounter>),
     ("", decodes::<SetOperations>),
 ];
+
+/// Unpacks a frame. The first byte is the number of frames in it, and the second the size of its receive buffers.
+fn unpacks(bytes: &[u8]) -> bool {
+    let Some((&[count, size], bytes)) = bytes.split_first_chunk() else { return false };
+    let head = Head { reserved: 1 << 30 | u32::from(count), ..Head::default() };
+    let body = bytes.chunks(usize::from(size).max(1)).map(Bytes::copy_from_slice).collect();
+    let mut inbox = vec![Frame { head, body }];
+    let is_valid = Unpacker::default().unpack(&mut inbox) == 0;
+    assert!(inbox.iter().all(|frame| frame.head.body_len as usize == frame.body.len()));
+    assert!(!is_valid || inbox.iter().map(|frame| 2 + frame.body.len()).sum::<usize>() == bytes.len());
+    is_valid
+}
 
 /// Chooses a parser by the first byte, and replaces a part of its sample: the next two bytes say where and how much, and the others
 /// take its place. Returns whether the parser took the result.

@@ -2,7 +2,8 @@
 //!
 //! Under load, a turn brings hundreds of frames whose headers differ only in a counter. The protocol checks the first against its
 //! state, as it would a single frame, and the others only have to match the first. Linux's generic receive offload treats TCP
-//! segments in the same way. Each slot keeps its own frame, log entry and record on disk, so a burst changes nothing that others can see.
+//! segments in the same way. Each slot keeps its own log entry, and a driver unpacks the frames and records that it packs, so a burst
+//! changes nothing that others can see.
 
 use std::collections::VecDeque;
 use std::mem::offset_of;
@@ -11,15 +12,12 @@ use std::vec::Drain;
 use zerocopy::IntoBytes;
 
 use crate::io::{DeliveryKind, Outbox};
-use crate::log::{Entry, SlotLog};
+use crate::log::{Entry, MAX_PACKED_BYTES, SlotLog};
 use crate::mutant::{Mutant, Switch};
 use crate::wire::{Frame, Head, Lsn, Payload};
 
 /// The increase of each of a header's words from one slot to the next: 0 or 1.
 pub(crate) type Steps = [u64; 6];
-
-/// The size of a batch from which a record of its own is cheaper than a copy.
-const MAX_PACKED_BYTES: usize = 1024;
 
 /// The first batches of a queue, which go into consecutive slots.
 pub(crate) struct Burst<'a, Q> {

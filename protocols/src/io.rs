@@ -457,7 +457,13 @@ pub struct Outbox {
     /// Set by a driver whose log takes the records of many small slots as one. Only the built-in protocols call it.
     #[doc(hidden)]
     pub pack_records: Option<PackRecords>,
+    /// Set by a driver that sends the frames of many small slots as one. Only the built-in protocols call it.
+    #[doc(hidden)]
+    pub pack_frames: Option<PackFrames>,
 }
+
+/// Appends frames for consecutive slots. It gets the head of the first slot's frame, and the increases of its words.
+type PackFrames = fn(Recipients, &Head, [u64; 6], &[Entry], &mut Vec<Transmit>);
 
 /// Appends records for consecutive slots with these bodies. It gets the number and the head of the first slot's record, and the
 /// increase of each of the head's words from one slot to the next, which is 0 or 1.

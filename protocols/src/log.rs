@@ -128,9 +128,16 @@ impl SlotLog {
         head: impl Fn(Slot, &Entry, u64) -> Head,
     ) {
         let head = &head;
-        for (start, entries) in self.slices(first, last) {
+        for (start, mut entries) in self.slices(first, last) {
             let mut slot = start - 1;
             let mut stamp = self.stored(slot).map_or(self.trimmed_stamp, |entry| entry.stamp);
+            if let Some(pack) = out.pack_frames
+                && entries.len() >= MIN_PACKED_FRAMES
+                && let Some((first_head, steps, len)) = packable(start, entries, stamp, head)
+            {
+                pack(to, &first_head, steps, &entries[..len], &mut out.transmits);
+                (slot, stamp, entries) = (slot + len as u64, entries[len - 1].stamp, &entries[len..]);
+            }
             out.transmits.extend(entries.iter().map(move |entry| {
                 slot += 1;
                 let (len, body) = entry.body.clone_in_registers();
@@ -216,6 +223,33 @@ impl SlotLog {
     }
 }
 
+/// The size of a batch from which a frame or a record of its own is cheaper than a copy.
+pub(crate) const MAX_PACKED_BYTES: usize = 4 << 10;
+/// The fewest frames that are cheaper to send as one.
+pub const MIN_PACKED_FRAMES: usize = 16;
+
+/// Finds the small slots at the front of `entries` whose heads differ only in words that grow by one. Returns the first head, the
+/// increases, and the number of these slots. `stamp` is that of the slot before `first`.
+#[inline(always)]
+fn packable(
+    first: Slot,
+    entries: &[Entry],
+    stamp: u64,
+    head: impl Fn(Slot, &Entry, u64) -> Head,
+) -> Option<(Head, [u64; 6], usize)> {
+    let head = |index: usize, entry, stamp| Head { body_len: 0, ..head(first + index as u64, entry, stamp) };
+    let [one, two] = [head(0, &entries[0], stamp), head(1, &entries[1], entries[0].stamp)];
+    let steps: [u64; 6] = std::array::from_fn(|at| u64::from(one.words[at] != two.words[at]));
+    let mut stamp = stamp;
+    let is_predicted = |&(index, entry): &(usize, _)| {
+        let own = head(index, entry, std::mem::replace(&mut stamp, entry.stamp));
+        let words_match = (0..steps.len()).all(|at| own.words[at] == one.words[at] + index as u64 * steps[at]);
+        words_match && (own.kind, own.flags) == (one.kind, one.flags) && entry.body.len() < MAX_PACKED_BYTES
+    };
+    let len = entries.iter().enumerate().take_while(is_predicted).count();
+    (len >= MIN_PACKED_FRAMES).then_some((one, steps, len))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -227,6 +261,30 @@ mod tests {
             log.append(Entry { stamp, kind: DeliveryKind::Batch, body: Bytes::from_static(b"four").into() });
         }
         log
+    }
+
+    #[test]
+    fn only_slots_whose_heads_can_be_predicted_are_packed() {
+        // Each frame that stands for several says so in its last word.
+        let pack = |to, head: &Head, steps, slots: &[Entry], out: &mut Vec<Transmit>| {
+            assert_eq!(steps, [1, 0, 0, 0, 0, 0]);
+            let [slot, stamp, before, ..] = head.words;
+            let head = Head { words: [slot, stamp, before, 0, 0, slots.len() as u64], ..*head };
+            out.push(Transmit { to, head, body: Payload::EMPTY });
+        };
+        let mut log = log(&[[1; 21].as_slice(), &[2; 2]].concat());
+        let sent = |log: &SlotLog, first| {
+            let mut out = Outbox { pack_frames: Some(pack), ..Outbox::default() };
+            log.send(Slot(first), log.last(), Recipients::One(crate::NodeId(1)), &mut out, |slot, entry, before| {
+                Head { words: [slot.0, entry.stamp, before, 0, 0, 0], ..Head::default() }
+            });
+            out.transmits.iter().map(|sent| sent.head.words).collect::<Vec<_>>()
+        };
+        assert_eq!(sent(&log, 2), [[2, 1, 1, 0, 0, 20], [22, 2, 1, 0, 0, 0], [23, 2, 2, 0, 0, 0]]);
+        assert_eq!(sent(&log, 7).len(), 17, "too few are alike");
+        log.truncate_after(Slot(21));
+        log.append(Entry { stamp: 1, kind: DeliveryKind::Batch, body: Bytes::from(vec![0; MAX_PACKED_BYTES]).into() });
+        assert_eq!(sent(&log, 2), [[2, 1, 1, 0, 0, 20], [22, 1, 1, 0, 0, 0]]);
     }
 
     #[test]

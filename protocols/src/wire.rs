@@ -37,7 +37,8 @@ pub struct Head {
     pub group: u16,
     /// The sender.
     pub from: NodeId,
-    /// Zero on the wire. In the record of a snapshot, it has the [`SnapshotStage`](crate::SnapshotStage).
+    /// Zero in a protocol's frames, because the driver uses it. In the record of a snapshot, it has the
+    /// [`SnapshotStage`](crate::SnapshotStage).
     pub reserved: u32,
     /// Six numbers whose meaning depends on `kind`.
     pub words: [u64; 6],

@@ -230,28 +230,42 @@ class Reassembler:
         """Returns the first frame's content; None if the sender is not a node."""
         if len(self.data) < HEAD.size:
             return None
-        _, kind, _, node, _, _, run, role, _, _ = HEAD.unpack_from(self.data)
+        _, kind, _, node, _, _, _, run, role, _, _ = HEAD.unpack_from(self.data)
         return Hello(node, run, role) if kind == HELLO else None
 
     def frames(self):
         """Yields the complete frames after the hello."""
         start = HEAD.size
         while start + HEAD.size <= len(self.data):
-            body_bytes, kind, group, _, *words = HEAD.unpack_from(self.data, start)
+            body_bytes, kind, group, _, mark, *words = HEAD.unpack_from(self.data, start)
             end = start + HEAD.size + body_bytes
             if end > len(self.data):
                 return
-            body = self.data[start + HEAD.size:min(end, start + HEAD.size + BATCH_HEAD.size)]
-            yield Frame(kind, group, words, body, end - start, self.arrival(start + 1), self.arrival(end))
+            for at, size in self.bodies(start + HEAD.size, body_bytes, mark):
+                body = self.data[at:at + min(size, BATCH_HEAD.size)]
+                yield Frame(kind, group, words, body, HEAD.size + size, self.arrival(start + 1), self.arrival(end))
             start = end
+
+    def bodies(self, at, size, mark):
+        """Yields the offset and the size of a frame's body, or of each body that is packed in it."""
+        if mark >> PACKED_SHIFT != PACKED:
+            yield at, size
+            return
+        for _ in range(mark & 0xFFFF):
+            (size,) = LENGTH.unpack_from(self.data, at)
+            yield at + LENGTH.size, size
+            at += LENGTH.size + size
 
     def arrival(self, length):
         """Returns the moment at which the stream reached this length."""
         return self.packets[bisect_left(self.ends, length)].at
 
 
-# A frame's head: the body's length, kind, group, sender and six words.
-HEAD = struct.Struct('<IBxHI4x6Q')
+# A frame's head: the body's length, kind, group, sender, a mark and six words.
+HEAD = struct.Struct('<IBxHII6Q')
+# A packed frame has these high bits in its mark, and the number of its frames in the low 16. Each body follows its length.
+PACKED_SHIFT, PACKED = 22, 1 << 8
+LENGTH = struct.Struct('<H')
 # The start of a batch: client, commands and sequence number.
 BATCH_HEAD = struct.Struct('<IIQ')
 # Kinds below this one belong to the protocol.

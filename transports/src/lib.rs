@@ -369,10 +369,8 @@ pub struct Options {
     pub wait: Wait,
     /// The longest payload accepted; a longer one is malformed, and nothing is reserved for it.
     pub max_body: usize,
-    /// Payloads below this are copied next to their heads: an entry of a gather list costs more than
-    /// copying a few hundred bytes. Measured over `uring` (CPU of both ends, a frame of a batch of
-    /// 128, copied against by handle): 512 B 158 against 212 ns, 1 KiB 249 against 266, 2 KiB 336
-    /// against 360, 4 KiB 575 against 573; the payload was in the cache, which favours the copy.
+    /// Payloads below this are copied next to their heads, because the kernel copies a few long
+    /// entries of a gather list faster than many short ones.
     /// Over `quic` it is 16 KiB at least and 64 KiB at most.
     pub gather_threshold: usize,
     /// Writes of at least this many bytes go out by zero-copy send, where the transport has it.
@@ -401,7 +399,7 @@ impl Default for Options {
         Self {
             wait: Wait::Block,
             max_body: 16 << 20,
-            gather_threshold: 1024,
+            gather_threshold: 4096,
             zero_copy_threshold: None,
             link_bytes: 32 << 20,
             link_frames: 8192,

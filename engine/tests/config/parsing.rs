@@ -230,7 +230,7 @@ fn coordinates_are_full_and_in_their_shortest_form() {
         "trailing_slots": 5000,
         "commands": 64, "bytes": "64KiB", "linger": "1500us",
         "arrival": "poisson", "rate": 50000, "clients": 16, "payload": "64B",
-        "tls": false, "zero_copy_threshold": "off", "gather_threshold": "1KiB", "cores": 1, "emulation": "none",
+        "tls": false, "zero_copy_threshold": "off", "gather_threshold": "4KiB", "cores": 1, "emulation": "none",
     });
     assert_eq!(serde_json::Value::from(point.axes()), expected);
     let axes = Spec::keys().iter().filter(|key| key.axis && point.coordinate(key).is_some());

@@ -203,6 +203,11 @@ impl Client {
         self
     }
 
+    /// Lets the batches of a burst travel as one frame. The driver of each replica must [unpack](crate::load::packing::Unpacker) it.
+    pub fn pack_frames(&mut self) {
+        self.shared.packs_frames = true;
+    }
+
     /// Takes all commands from a planner, whose batches are full with `full_batch` of them.
     pub fn plan_with(&mut self, planner: Planner, full_batch: usize) {
         self.shared.full_batch = full_batch;

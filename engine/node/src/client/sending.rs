@@ -172,10 +172,11 @@ const MAX_BURST_BATCH_BYTES: usize = 4 << 10;
 mod tests {
     use std::time::Duration;
 
-    use quorumbench_protocols::NodeId;
+    use quorumbench_protocols::{Frame, NodeId, Transmit};
 
     use super::*;
     use crate::client::ClientOptions;
+    use crate::load::packing::{Unpacker, packed_count};
     use crate::load::{CommandStream, Mix};
     use crate::measure::Window;
     use crate::settings::Keys;
@@ -205,17 +206,25 @@ mod tests {
     fn a_burst_is_sent_and_resent_as_single_batches_are() {
         let kv = Mix::Kv { payload: 20, reads: 0.5, keys: Keys::Uniform { count: 100 } };
         for (mix, commands) in [(Mix::Opaque { payload: 16 }, 1), (Mix::Opaque { payload: 0 }, 7), (kv, 1), (kv, 3)] {
-            let mut clients = [client(mix, commands), client(mix, commands)];
+            let mut clients = [(); 3].map(|()| client(mix, commands));
+            clients[2].pack_frames();
             while clients[1].room() > 0 {
                 assert!(clients[1].send_next(Nanos(1), clients[1].room().min(commands)));
             }
             for now in [Nanos(1), Nanos(2_000_000_000)] {
-                let [together, singly] = clients.each_mut().map(|client| {
+                let [together, singly, packed] = clients.each_mut().map(|client| {
                     client.turn(now);
-                    let sent: Vec<_> = client.transmits().drain(..).map(|it| (it.to, it.head, it.body)).collect();
+                    let is_packed = client.transmits().iter().any(|it| packed_count(&it.head).is_some());
+                    assert_eq!(is_packed, client.shared.packs_frames && now == Nanos(1));
+                    let mut sent = Vec::new();
+                    for Transmit { to, head, body } in client.transmits().drain(..) {
+                        let mut frames = vec![Frame { head, body }];
+                        Unpacker::default().unpack(&mut frames);
+                        sent.extend(frames.into_iter().map(|it| (to, it.head, it.body)));
+                    }
                     (sent, client.shared.in_flight, client.deadline())
                 });
-                assert!(!together.0.is_empty() && together == singly, "{mix:?} at {now}");
+                assert!(!together.0.is_empty() && together == singly && packed == singly, "{mix:?} at {now}");
             }
         }
     }

@@ -25,6 +25,8 @@ pub struct Shared {
     pub(super) transmits: Vec<Transmit>,
     /// Buffer for the offsets at which the batches of a burst end.
     pub(super) batch_ends: Vec<usize>,
+    /// True if the batches of a burst travel as one frame.
+    pub(super) packs_frames: bool,
     /// Commands in flight, including due ones that are assigned to a group.
     pub in_flight: usize,
     /// The earliest time at which a batch may have to be sent again.
@@ -83,6 +85,7 @@ impl Shared {
             stage: Stage::Searching,
             transmits: Vec::new(),
             batch_ends: Vec::new(),
+            packs_frames: false,
             in_flight: 0,
             retry_at: Nanos::NEVER,
             keeps_fates: false,

@@ -12,6 +12,7 @@ pub mod error_reply;
 pub mod keys;
 pub mod kv;
 pub mod outcomes;
+pub mod packing;
 pub mod planner;
 pub mod preload;
 pub mod probe;

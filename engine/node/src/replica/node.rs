@@ -11,6 +11,7 @@ use quorumbench_protocols::{
 };
 
 use super::reconfiguration::Reconfiguration;
+use crate::load::packing;
 use crate::load::probe::LeaderProbe;
 use crate::relays::Relaying;
 use crate::replica::machine::Machine;
@@ -209,6 +210,11 @@ impl<P: Protocol, M: Machine> Node<P, M> {
     /// Lets the records of many small slots pass as one. Only a [`Wal`](super::wal::Wal) can take such records.
     pub fn pack_records(&mut self) {
         self.outbox.pack_records = Some(super::wal::records::pack);
+    }
+
+    /// Lets the frames of many small slots travel as one. The driver of each peer must [unpack](packing::Unpacker) them.
+    pub fn pack_frames(&mut self) {
+        self.outbox.pack_frames = Some(packing::pack_slots);
     }
 
     /// Leaves slots up to `slot` out of the counters: they were counted before a restart.

@@ -136,6 +136,12 @@ impl Point {
     pub fn has_links(&self) -> bool {
         self.cluster.protocol.orders() && (self.is_virtual() || self.network.emulation != Emulation::None)
     }
+
+    /// Returns whether the small frames of a burst travel as one. A link that is simulated or emulated delays and loses each frame
+    /// by itself.
+    pub fn packs_frames(&self) -> bool {
+        !self.is_virtual() && self.network.emulation == Emulation::None
+    }
 }
 
 impl Link {

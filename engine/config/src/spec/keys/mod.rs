@@ -359,7 +359,7 @@ table! {
         ZERO_COPY_THRESHOLD = axis("zero_copy_threshold", Kind::SizeOrOff { min: 1, max: BATCH_BYTES }, "off")
             .only(WITH_URING) => transport_options.zero_copy_threshold;
         /// payloads below this size are copied next to their headers
-        GATHER_THRESHOLD = axis("gather_threshold", size(0, BATCH_BYTES), "1KiB")
+        GATHER_THRESHOLD = axis("gather_threshold", size(0, BATCH_BYTES), "4KiB")
             .only(WITH_SOCKETS) => transport_options.gather_threshold;
         /// the cipher of QUIC and of TLS
         CIPHER = axis("cipher", Kind::Choice(Cipher::CHOICES), "aes-128-gcm")

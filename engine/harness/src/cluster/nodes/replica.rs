@@ -57,6 +57,9 @@ pub trait Replica: Send {
     /// Notes that its records go to a log on disk, which can take those of many small slots as one.
     fn pack_records(&mut self) {}
 
+    /// Notes that its peers' drivers unpack frames.
+    fn pack_frames(&mut self) {}
+
     /// Appends the frames of the last turn that go over control connections.
     fn take_control_frames(&mut self, _transmits: &mut Vec<Transmit>) {}
 
@@ -143,6 +146,10 @@ impl<P: Protocol + Send, M: Machine> Replica for Node<P, M> {
 
     fn pack_records(&mut self) {
         Self::pack_records(self);
+    }
+
+    fn pack_frames(&mut self) {
+        Self::pack_frames(self);
     }
 
     fn durable(&mut self, lsn: Lsn) {

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use quorumbench_config::spec::{MachineName, Point};
 use quorumbench_machines::host::thread_cpu_ns;
 use quorumbench_node::client::{Client, Pace};
+use quorumbench_node::load::packing::Unpacker;
 use quorumbench_node::measure::Window;
 use quorumbench_node::replica::node::{NodeStats, TurnWork};
 use quorumbench_protocols::{Frame, Nanos, NodeId, PeerSet, Transmit};
@@ -58,6 +59,7 @@ pub(crate) struct RunningReplica {
     changes: Vec<ConnectionChange>,
     /// Buffer, reused each turn.
     control_frames: Vec<Transmit>,
+    unpacker: Unpacker,
     connections: ConnectionMeter,
     watch: StallWatch,
     head_start: HeadStart,
@@ -77,7 +79,10 @@ impl RunningReplica {
         id: NodeId,
         shared: Arc<Shared>,
     ) -> Self {
-        let ReplicaWithLog { replica, log } = body;
+        let ReplicaWithLog { mut replica, log } = body;
+        if point.packs_frames() && point.relays().is_none() {
+            replica.pack_frames();
+        }
         let has_state = point.cluster.machine != MachineName::Null;
         let watch = StallWatch::new(id.0, point.storage.linger.as_nanos() as u64);
         let head_start = HeadStart::of(point, id, shared.control.begun().is_none());
@@ -91,6 +96,7 @@ impl RunningReplica {
             window: None,
             changes: Vec::new(),
             control_frames: Vec::new(),
+            unpacker: Unpacker::default(),
             connections: ConnectionMeter::new(point),
             watch,
             head_start,
@@ -133,6 +139,10 @@ impl RunningNode for RunningReplica {
             replica.measure_during(window);
             replica.sample_during(window);
         }
+        let inbox = replica.inbox();
+        let arrived = inbox.len();
+        meter.packed.malformed += self.unpacker.unpack(inbox);
+        meter.packed.received_frames += inbox.len().saturating_sub(arrived) as u64;
         replica.turn(head_start.local(now));
         let applied = clock.now();
         let mut turn = Turn { began: now, applied, ended: applied, pending: None };
@@ -154,6 +164,7 @@ impl RunningNode for RunningReplica {
         }
         replica.take_control_frames(&mut self.control_frames);
         meter.sends += work::sends(replica.transmits());
+        meter.count_packed(replica.transmits());
         if let Some(remote) = self.remote {
             let reroutes = replica.take_reroutes();
             if window.is_some_and(|window| window.contains(now)) {
@@ -255,6 +266,9 @@ pub(crate) struct RunningClient {
 impl RunningClient {
     pub(crate) fn new(point: &Point, setup: NodeSetup, shared: Arc<Shared>) -> Self {
         let mut client = setup.client(point);
+        if point.packs_frames() {
+            client.pack_frames();
+        }
         if let Some(slot) = shared.control.slot() {
             client.show_in(slot);
         }
@@ -327,6 +341,7 @@ impl RunningNode for RunningClient {
         client.turn(now);
         transport.connections(&mut self.changes);
         self.changes.drain(..).for_each(|change| client.connection(now, change.peer, change.up));
+        self.meter.count_packed(client.transmits());
         transport.send(client.transmits())?;
         if let Some(window) = self.window {
             let turn = Turn { began: now, applied: now, ended: control.clock().now(), pending: None };

@@ -4,9 +4,10 @@ use std::fs;
 
 use hdrhistogram::Histogram;
 use quorumbench_machines::host::{process_cpu_ns, thread_cpu_ns};
+use quorumbench_node::load::packing;
 use quorumbench_node::measure::{Staleness, Window};
 use quorumbench_node::replica::node::NodeStats;
-use quorumbench_protocols::Nanos;
+use quorumbench_protocols::{Nanos, Transmit};
 use quorumbench_transports::Counters;
 
 use super::control::{IDLE_LOOK_NS, LOOK_NS};
@@ -32,6 +33,8 @@ pub(crate) struct Meter {
     carried: CounterSnapshot,
     /// Peers that a replica sent to, added up over its turns.
     pub sends: u64,
+    /// The frames and copies that a transport cannot count, because they are in packed frames.
+    pub(crate) packed: Counters,
     pub(crate) peer_traffic: PeerTraffic,
     /// Durations that the node measured itself.
     pub timings: Timings,
@@ -125,7 +128,7 @@ impl Meter {
             cpu_ns: self.carried.cpu_ns + thread_cpu_ns(),
             core_wait_ns: if opens || closes { self.core_wait_ns() } else { None },
             process_cpu_ns: process_cpu_ns(),
-            counters: self.carried.counters.plus(counters()),
+            counters: self.carried.counters.plus(self.packed).plus(counters()),
             sends: self.sends,
             nic_ns: [0; 2],
             stats: self.carried.stats.plus(stats),
@@ -154,6 +157,15 @@ impl Meter {
         }
         (self.latest, self.looked_at) = (Some(reading), now);
         true
+    }
+
+    /// Counts the contents of the packed frames among those of a turn.
+    pub(crate) fn count_packed(&mut self, transmits: &[Transmit]) {
+        for Transmit { to, head, .. } in transmits.iter().filter(|sent| packing::packed_count(&sent.head).is_some()) {
+            let (frames, payload_bytes) = packing::contents(head);
+            self.packed.sent_frames += ((frames - 1) * to.iter().count()) as u64;
+            self.packed.copied_bytes += payload_bytes as u64;
+        }
     }
 
     /// Keeps the totals of a thread that ends, for the next thread of the same node. `counters` are those of a transport

@@ -3,12 +3,14 @@
 use std::mem::ManuallyDrop;
 
 use bytes::{Buf, BytesMut};
+use quorumbench_protocols::log::MIN_PACKED_FRAMES;
 use quorumbench_protocols::{Head, Payload, Recipients, Transmit};
 
 use super::GroupSession;
 use crate::client::Shared;
 use crate::client::flights::InFlightBatch;
 use crate::load::batch::BatchHead;
+use crate::load::packing;
 use crate::load::request::Request;
 
 impl GroupSession {
@@ -32,15 +34,19 @@ impl GroupSession {
         let bytes = chunk.split().freeze();
 
         let head = Head { group: self.group, ..Request::Submit.head(shared.options.id) };
-        let mut start = 0;
-        shared.transmits.extend(shared.batch_ends.iter().map(|&end| {
-            // Cutting the front off here keeps the slice in registers. Moving it from the stack would cause a store-forwarding stall.
-            let mut body = ManuallyDrop::new(bytes.slice(..end));
-            body.advance(start);
-            let body = Payload::Whole(ManuallyDrop::into_inner(body));
-            let body_len = (end - std::mem::replace(&mut start, end)) as u32;
-            Transmit { to: Recipients::One(to), head: Head { body_len, ..head }, body }
-        }));
+        let (to, mut start) = (Recipients::One(to), 0);
+        let ranges = shared.batch_ends.iter().map(|&end| std::mem::replace(&mut start, end)..end);
+        if shared.packs_frames && batches >= MIN_PACKED_FRAMES {
+            packing::pack(to, head, [0; 6], ranges.map(|range| (range.len(), [&bytes[range]])), &mut shared.transmits);
+        } else {
+            shared.transmits.extend(ranges.map(|range| {
+                // Cutting the front off here keeps the slice in registers. Moving it from the stack would cause a store-forwarding stall.
+                let mut body = ManuallyDrop::new(bytes.slice(..range.end));
+                body.advance(range.start);
+                let body = Payload::Whole(ManuallyDrop::into_inner(body));
+                Transmit { to, head: Head { body_len: range.len() as u32, ..head }, body }
+            }));
+        }
         let all_commands = batches * commands as usize;
         self.flights.repeat_last(bytes, &shared.batch_ends, !self.due.is_empty());
         shared.batch_ends.clear();

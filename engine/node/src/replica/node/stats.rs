@@ -5,6 +5,8 @@ use quorumbench_transports::combine;
 use serde::{Deserialize, Serialize};
 use zerocopy::{FromBytes, Immutable, IntoBytes};
 
+use crate::load::packing;
+
 /// Counters of a node since its creation.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, FromBytes, IntoBytes, Immutable)]
 #[repr(C)]
@@ -40,18 +42,19 @@ pub struct NodeStats {
 }
 
 impl NodeStats {
-    /// Counts a turn's frames to other replicas, without answers to clients.
+    /// Counts a turn's frames to other replicas, without answers to clients. A packed frame counts as those in it.
     #[inline]
     pub(in crate::replica) fn count_messages(&mut self, transmits: &[Transmit]) {
         // Baseline x86-64 has no instruction that counts a set's members, so frames with the same recipients are counted together.
         let mut rest = transmits;
         while let Some(&Transmit { to, head: Head { kind, .. }, .. }) = rest.first() {
             let (mut frames, mut body_bytes) = (0, 0);
-            for sent in rest.iter().take_while(|sent| sent.head.kind == kind && sent.to == to) {
-                frames += 1;
-                body_bytes += u64::from(sent.head.body_len);
+            while let Some((sent, after)) = rest.split_first()
+                && (sent.head.kind, sent.to) == (kind, to)
+            {
+                let (count, bytes) = packing::contents(&sent.head);
+                (frames, body_bytes, rest) = (frames + count, body_bytes + bytes as u64, after);
             }
-            rest = &rest[frames..];
             if kind < Head::FIRST_FOREIGN_KIND {
                 let recipients = to.iter().count() as u64;
                 self.messages += recipients * frames as u64;
