@@ -37,7 +37,7 @@ use manual::{CompletedShell, completions, man_page};
 
 /// Measures distributed protocols: throughput, tail latency, and what each command cost.
 #[derive(Debug, Parser)]
-#[command(name = "quorumbench", version, long_version = host::version(), about, arg_required_else_help = true, after_help = EXAMPLES)]
+#[command(name = "quorumbench", version, long_version = host::version(), arg_required_else_help = true, after_help = EXAMPLES)]
 pub struct Cli {
     #[command(subcommand)]
     command: Command,

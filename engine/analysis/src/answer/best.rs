@@ -26,7 +26,7 @@ impl Contest<'_> {
             for outcome in alike {
                 let ties = outcome.ranking.ranked.iter().filter(|cell| tied.contains(&self.place(cell)));
                 winners.extend(ties.map(|cell| cell.point));
-                let named = level.first().and_then(|place| self.cell_at(outcome, place));
+                let named = level.first().and_then(|place| outcome.eligible.get(place).copied());
                 winners.push(named.unwrap_or_else(|| outcome.first()).point);
             }
         }
@@ -75,7 +75,7 @@ fn finding(choice: Choice<'_>) -> Best {
         tie_break: contest.tie_break(outcomes, &leaders),
         has_lower_bounds: others.any(|(_, it)| it.evidence == Evidence::Bounded),
         has_brackets: outcomes.iter().any(|outcome| {
-            leaders.iter().filter_map(|place| contest.cell_at(outcome, place)).any(|cell| cell.found().is_bracket)
+            leaders.iter().filter_map(|place| outcome.eligible.get(place)).any(|cell| cell.found().is_bracket)
         }),
         is_only_eligible: outcomes.iter().all(|outcome| outcome.ranking.ranked.len() == 1),
         is_only_candidate: outcomes.iter().all(|outcome| outcome.ranking.row.candidates().len() == 1),
@@ -105,12 +105,12 @@ fn tied_within(choice: &Choice<'_>) -> f64 {
 }
 
 fn extremes(choice: &Choice<'_>) -> Vec<(MetricName, [Value; 2])> {
-    let cells = choice.outcomes.iter().filter_map(|outcome| choice.contest.cell_at(outcome, &choice.at));
+    let cells = choice.outcomes.iter().filter_map(|outcome| outcome.eligible.get(&choice.at));
     choice.contest.extremes(&cells.map(|cell| cell.point).collect::<Vec<_>>())
 }
 
 fn values(Choice { contest, at, .. }: &Choice<'_>, outcome: &Outcome<'_>) -> Vec<(MetricName, Value)> {
-    let point = contest.cell_at(outcome, at).unwrap_or_else(|| outcome.first()).point;
+    let point = outcome.eligible.get(at).copied().unwrap_or_else(|| outcome.first()).point;
     contest
         .metrics
         .iter()

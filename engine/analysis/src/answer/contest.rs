@@ -1,8 +1,8 @@
 //! The contest of settings under each condition: among the points that carry the load, violate nothing and meet the SLO.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
-use quorumbench_config::sorting::SharedSort;
+use quorumbench_config::sorting::{InsertAll, SharedSort};
 
 use super::cells::{Cell, Cells, Row};
 use super::findings::{MetricName, Obstacle, TieBreak, Value};
@@ -28,6 +28,8 @@ pub(super) struct Outcome<'a> {
     pub(super) leading: BTreeSet<Place>,
     /// The leading candidates that lose the tie-break by a further metric.
     pub(super) beaten: BTreeSet<Place>,
+    /// The cells that compete, by their settings.
+    pub(super) eligible: BTreeMap<Place, &'a Cell<'a>>,
 }
 
 /// The leaders that some rows have in common. Remarks on the best settings take this.
@@ -65,8 +67,10 @@ impl<'a> Contest<'a> {
     pub(super) fn outcomes(&self) -> Vec<Outcome<'_>> {
         let cells = &self.metrics[0];
         let outcome = |row| {
-            let (leading, beaten) = Default::default();
-            let mut outcome = Outcome { ranking: Ranking::of_eligible(cells, row), level: Vec::new(), leading, beaten };
+            let (level, leading, beaten) = Default::default();
+            let ranking = Ranking::of_eligible(cells, row);
+            let eligible = ranking.ranked.iter().rev().map(|&cell| (self.place(cell), cell)).insert_all();
+            let mut outcome = Outcome { ranking, level, leading, beaten, eligible };
             if let Some(next) = self.metrics.get(1) {
                 outcome.ranking.break_tie_of_nearest(next);
             }
@@ -131,7 +135,7 @@ impl<'a> Contest<'a> {
                 // The quoted value is a winner's, and if possible from a row in which no other candidate is ahead of it.
                 let quotes = gaps.into_iter().filter_map(|(values, beaten, at)| {
                     let (rank, (_, own)) =
-                        values.into_iter().enumerate().find(|(_, (place, _))| order.contains(place))?;
+                        values.into_iter().enumerate().find(|(_, (place, _))| leaders.contains(place))?;
                     Some((rank == 0, [own, beaten], at))
                 });
                 let size = |[own, other]: &[Value; 2]| (own.value - other.value).abs();
@@ -149,11 +153,6 @@ impl<'a> Contest<'a> {
         let mut axes = self.metrics[0].layout.conditions();
         axes.retain(|axis| rows.iter().any(|row| row.conditions.get(&axis.name) != rows[0].conditions.get(&axis.name)));
         axes
-    }
-
-    /// Returns the eligible cell of a row that has these settings.
-    pub(super) fn cell_at<'o>(&self, outcome: &Outcome<'o>, place: &Place) -> Option<&'o Cell<'o>> {
-        outcome.ranking.ranked.iter().copied().find(|cell| self.place(cell) == *place)
     }
 
     pub(super) fn place(&self, cell: &Cell<'_>) -> Place {

@@ -2,6 +2,8 @@
 //!
 //! A value that is infinite, such as a downtime that never ended, is `null` in JSON.
 
+use std::collections::BTreeSet;
+
 use quorumbench_config::spec::metrics::Metric;
 use quorumbench_harness::results::Bottleneck;
 use serde::{Serialize, Serializer};
@@ -343,6 +345,12 @@ impl Best {
     /// Returns the best settings, and those that tie with them or may do so.
     pub(super) fn leaders(&self) -> Vec<&Place> {
         [&self.at].into_iter().chain(&self.tied).chain(&self.undecided).collect()
+    }
+
+    /// Returns true if all these settings are among the leaders.
+    pub(super) fn has_leaders(&self, places: &[&Place]) -> bool {
+        let leaders = BTreeSet::from_iter(self.leaders());
+        places.iter().all(|place| leaders.contains(place))
     }
 
     /// Returns the leaders that remain after a tie-break.

@@ -106,7 +106,7 @@ impl Answer {
             // The run chose this rate, so its flaws, such as too few commands, are not those of the settings.
             found.retain(|it| !is_at_equal_load || it.obstacle.is_none_or(|it| it.kind != ObstacleKind::Doubt));
             // Latency that nobody asked for is news only if it speaks against a curve with the highest throughput.
-            let confirms = |own: &Best, other: &Best| other.leaders().iter().all(|it| own.leaders().contains(it));
+            let confirms = |own: &Best, other: &Best| own.has_leaders(&other.leaders());
             found.retain(|own| study.is_main || !best.iter().any(|other| confirms(own, other)));
             let at_light_load = if is_at_equal_load { winners_at_light_load(study, &found) } else { Vec::new() };
             what_matters.extend(effects::of(
@@ -191,8 +191,7 @@ fn winners_at_light_load(study: &Study<'_>, at_equal_load: &[Best]) -> Vec<Best>
     // Only the first metric counts, because the lowest rate has too few commands for tail latencies.
     let contest = Contest::of(&study.at_light_load[..1], 0);
     let mut found: Vec<Best> = contest.iter().flat_map(Contest::findings).collect();
-    let is_new =
-        |own: &Best| at_equal_load.iter().all(|other| other.recommended().iter().any(|it| !own.leaders().contains(it)));
+    let is_new = |own: &Best| at_equal_load.iter().all(|other| !own.has_leaders(&other.recommended()));
     found.retain(|own| own.obstacle.is_none() && !at_equal_load.is_empty() && is_new(own));
     found
 }

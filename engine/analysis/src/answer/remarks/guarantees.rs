@@ -79,7 +79,7 @@ fn alternatives(choice: &Choice<'_>, sacrifice: &Sacrifice) -> Vec<Alternative> 
     }
     for cell in leaders.into_iter().chain(others) {
         let (at, given_up) = (contest.place(cell), given_up(contest, cell));
-        let own: Option<Vec<_>> = outcomes.iter().map(|outcome| Some(contest.cell_at(outcome, &at)?.point)).collect();
+        let own: Option<Vec<_>> = outcomes.iter().map(|outcome| Some(outcome.eligible.get(&at)?.point)).collect();
         if let Some(points) = own
             && given_up.iter().all(|(_, consequence)| !avoided.contains(consequence))
         {

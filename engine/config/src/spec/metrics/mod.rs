@@ -1,6 +1,7 @@
 //! The table of metrics. It defines each metric's name, meaning, unit and place in a stored line once. Answers, tables, charts,
 //! comparisons, exports and SLOs all read it, so that a new metric is one row.
 
+use std::collections::BTreeMap;
 use std::fmt::Write as _;
 use std::sync::LazyLock;
 
@@ -76,10 +77,12 @@ impl Metric {
 
     /// Returns the metric with a name that the program itself has written.
     pub fn known(name: &str) -> Self {
-        Self::all()
-            .find(|metric| metric.name == name)
-            .or_else(|| Self::named(name))
-            .unwrap_or_else(|| panic!("{name} is no metric"))
+        static BY_NAME: LazyLock<BTreeMap<&str, Metric>> = LazyLock::new(|| {
+            let mut by_name = BTreeMap::new();
+            Metric::all().for_each(|metric| _ = by_name.entry(metric.name).or_insert(metric));
+            by_name
+        });
+        BY_NAME.get(name).copied().or_else(|| Self::named(name)).unwrap_or_else(|| panic!("{name} is no metric"))
     }
 
     /// Returns the name that readers see: the field's word if there is one, and otherwise the stored name.
