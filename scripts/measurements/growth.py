@@ -110,8 +110,29 @@ def recovery(payload_kib):
     )
 
 
+def grid(points):
+    values = list(range(1, round(points**0.5) + 1))
+    return f"commands={values}", f"window={values}", "warmup=1ms", "duration=5ms", "rate=10000"
+
+
+def family(protocol, *settings):
+    return run(VIRTUAL, f"protocol={protocol}", *settings)
+
+
+def trials(protocol, *settings):
+    return run(GOSSIP, f"protocol={protocol}", "transport=sim", "trials=1", *settings)
+
+
+def search(values):
+    Path("tuned.toml").write_text(f'tune = ["batch.commands"]\nbatch.commands = {list(range(1, values + 1))}\n{VIRTUAL}')
+    return measure("tune", "tuned.toml", "--quiet", "--out", "tuned", "--goal", "min-p50", "--set", "rate=10000")
+
+
 ROWS = [
     ("points of a run", 200, lambda size: run(VIRTUAL, rates(size), "duration=20ms")),
+    ("points of a grid, in a report", 250, lambda size: measure("report", stored("grid", *grid(size)), "--out", "grid.html")),
+    ("values that `tune` may try", 20, search),
+    ("seeds of `sim`", 30, lambda size: measure("sim", "--protocol", "raft", "--seed", 1, "--seeds", size)),
     ("points, in all exports", 200, exports),
     ("points, compared", 200, lambda size: comparison(rates(size), "duration=20ms")),
     ("repetitions, compared", 100, lambda size: comparison(f"repetitions={size}", "duration=20ms", "rate=2000")),
@@ -124,6 +145,15 @@ ROWS = [
     ("seconds, virtual", 360, lambda size: run(VIRTUAL, f"duration={size}s", "rate=800", "clients=8", "jitter=1ms")),
     ("seconds, measured", 1, lambda size: run(MEASURED, f"duration={size}s")),
     ("KiB a command, in a log that is read again", 4, recovery),
+    ("seconds, transactions", 20, lambda size: family("raft", "machine=bank", "groups=3", f"duration={size}s")),
+    ("seconds, `nwr`", 60, lambda size: family("nwr", "machine=kv", "reads=0.5", f"duration={size}s")),
+    ("seconds, `crdt-store`", 60, lambda size: family("crdt-store", "machine=kv", f"duration={size}s")),
+    ("seconds, editing", 20, lambda size: family("crdt-store", "machine=text", "clients=3", f"duration={size}s")),
+    ("seconds, `tendermint`", 20, lambda size: family("tendermint", "replicas=4", "signatures=none", f"duration={size}s")),
+    ("seconds, `nakamoto`", 600, lambda size: family("nakamoto", "chain.interval=100ms", "rate=10", f"duration={size}s")),
+    ("nodes, SWIM", 1000, lambda size: trials("swim", f"nodes={size}")),
+    ("updates, `crdt`", 1000, lambda size: trials("crdt", "nodes=15", "crdt.type=or-set", "update_rate=15", f"replication.updates={size}")),
+    ("updates, `database`", 200, lambda size: trials("database", "nodes=50", "update_rate=5", f"replication.updates={size}")),
     ("nodes, rumors", 100_000, lambda size: run(GOSSIP, f"nodes={size}", "trials=10", "k=2")),
     ("nodes, `median-counter`", 1_000_000, lambda size: run(GOSSIP, f"nodes={size}", "trials=1", "style=median-counter")),
 ]
