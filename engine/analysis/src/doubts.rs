@@ -3,7 +3,7 @@
 use quorumbench_config::sorting::SharedSort;
 use quorumbench_config::spec::MIN_ROUNDS;
 use quorumbench_config::spec::metrics::{Combine, Metric, Scale};
-use quorumbench_harness::diagnosis::doubts::{Doubt, FLAGGED, POLLED, WarningKind, doubts, is_cut_short, warned};
+use quorumbench_harness::diagnosis::doubts::{Doubt, FLAGGED, POLLED, WarningKind, doubts, is_cut_short};
 use quorumbench_harness::diagnosis::warnings::{GENERATOR_LIMITED, OVERLOADED};
 use quorumbench_harness::results::{Percentiles, PointWarning};
 use serde::Deserialize;
@@ -13,7 +13,7 @@ use super::points::{Point, amount};
 
 impl Point {
     pub(super) fn doubts(&self, metric: Metric) -> Vec<Doubt> {
-        let mut doubts = doubts(&self.lines, Some(metric));
+        let mut doubts = self.all_doubts(Some(metric));
         // The worst repetition, or a sum, has all the noise in it.
         doubts.retain(|doubt| metric.combine != Combine::Median || !self.outvotes(doubt.kind, doubt.share));
         doubts
@@ -112,8 +112,13 @@ impl Point {
     pub(super) fn warned(&self, metric: Option<Metric>) -> Vec<PointWarning> {
         let void = self.void_repetitions() > 0 && !self.trims_void_repetitions();
         let void = void.then(|| PointWarning::new("void", "no command completed in the measured window"));
-        let doubts = warned(&self.lines, metric).into_iter().filter(|doubt| !self.outvotes(doubt.kind, doubt.share));
+        let doubts = self.all_doubts(metric).into_iter();
+        let doubts = doubts.filter(|doubt| doubt.kind.is_stored() && !self.outvotes(doubt.kind, doubt.share));
         void.into_iter().chain(doubts.map(|doubt| PointWarning::new(doubt.kind.code, doubt.found.text))).collect()
+    }
+
+    fn all_doubts(&self, metric: Option<Metric>) -> Vec<Doubt> {
+        self.known_doubts.get(metric.map_or("", |metric| metric.name), || doubts(&self.lines, metric))
     }
 
     /// Returns true if a metric has a doubt that its neighbours in a table need not have.

@@ -21,6 +21,7 @@ pub mod lists;
 mod markdown;
 mod max_throughput;
 mod max_throughput_of_runs;
+mod memo;
 mod places;
 mod points;
 pub mod ratios;

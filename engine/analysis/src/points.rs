@@ -9,12 +9,14 @@ use quorumbench_config::spec::{
     ProtocolName, Spec, StoppingRule, SyncTimes, curve_id, duration_ns, fault_values, size_bytes,
 };
 use quorumbench_config::text::{json_text, shortened, thousands};
+use quorumbench_harness::diagnosis::doubts::Doubt;
 use quorumbench_harness::results::searched::{Probe, SearchedCurve};
 use quorumbench_harness::results::{Coordinates, PointRecord, PointWarning, StoredRun, WINDOW_BYTES, WORLD};
 use serde::Deserialize;
 use serde_json::Value as Json;
 
 use super::lists::distinct;
+use super::memo::Memo;
 use super::roles::is_condition;
 use super::subjects::ProgramNames;
 
@@ -70,7 +72,11 @@ pub(super) struct Point {
     pub(super) is_searched: bool,
     /// The probe that ended the search of the point's curve.
     pub(super) search_end: Option<Probe>,
+    pub(super) known_doubts: Memo<Vec<Doubt>>,
 }
+
+/// The identity of a point while it is borrowed. Coordinates have dozens of entries, and are slow to compare.
+pub(super) type PointId = *const Point;
 
 /// The kind of time in which a point ran.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -181,6 +187,10 @@ impl Varied {
 }
 
 impl Point {
+    pub(super) const fn id(&self) -> PointId {
+        self
+    }
+
     /// Returns a coordinate, or an empty text.
     pub(super) fn axis(&self, name: &str) -> &str {
         self.at.get(name).map_or("", String::as_str)

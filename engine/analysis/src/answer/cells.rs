@@ -19,7 +19,7 @@ use crate::limits::Limits;
 use crate::lists::{bounds, distinct, grouped};
 use crate::max_throughput::MAX_THROUGHPUT;
 use crate::places::{axis_text, coordinate};
-use crate::points::{Group, LED_BY, LOAD, Point, Varied, contenders, setting_text};
+use crate::points::{Group, LED_BY, LOAD, Point, PointId, Varied, contenders, setting_text};
 
 /// The cells of one metric.
 pub(crate) struct Cells<'a> {
@@ -28,7 +28,7 @@ pub(crate) struct Cells<'a> {
     /// Rows under all conditions. Only those with the fixed ones are shown.
     pub(super) rows: Vec<Row<'a>>,
     /// The last row of each point, and its place in that row.
-    places: BTreeMap<&'a Coordinates, (usize, usize)>,
+    places: BTreeMap<PointId, (usize, usize)>,
     /// The number of comparisons in the whole answer.
     pub(super) comparisons: usize,
     /// True for a share of failures that the SLO limits, so that all eligible points are good enough by it.
@@ -67,9 +67,9 @@ impl<'a> Cells<'a> {
 
     /// Lays out the same cells along other axes, with all remaining ones as conditions.
     pub(super) fn along(&self, axes: &[&'a Varied]) -> Self {
-        let known: BTreeMap<&Coordinates, &Cell<'a>> = self.all().map(|cell| (&cell.point.at, cell)).insert_all();
+        let known: BTreeMap<PointId, &Cell<'a>> = self.all().map(|cell| (cell.point.id(), cell)).insert_all();
         let cell_of =
-            |point: &'a Point| known.get(&point.at).map_or_else(|| Cell::of(point, self.metric), |&it| it.clone());
+            |point: &'a Point| known.get(&point.id()).map_or_else(|| Cell::of(point, self.metric), |&it| it.clone());
         Self {
             comparisons: self.comparisons,
             is_tolerated: self.is_tolerated,
@@ -79,13 +79,13 @@ impl<'a> Cells<'a> {
 
     /// Returns the cell of a point, if that has a value.
     pub(super) fn of_point(&self, point: &Point) -> Option<&Cell<'a>> {
-        let &(row, column) = self.places.get(&point.at)?;
+        let &(row, column) = self.places.get(&point.id())?;
         Some(&self.rows[row].cells[column]).filter(|cell| cell.estimate.is_some())
     }
 
     /// Shows the rows that have this point's values on the axes that the question leaves out.
-    pub(super) fn show(&mut self, at: &Coordinates) {
-        let Some(&(row, _)) = self.places.get(at) else { return };
+    pub(super) fn show(&mut self, point: PointId) {
+        let Some(&(row, _)) = self.places.get(&point) else { return };
         let fixed = |row: &Row<'_>| -> Vec<Option<String>> {
             self.layout.fixed.iter().map(|axis| row.conditions.get(&axis.name).cloned()).collect()
         };
@@ -401,7 +401,7 @@ impl<'a> Layout<'a> {
         let rows: Vec<Row<'a>> = rows.collect();
         let mut places = BTreeMap::new();
         for (index, row) in rows.iter().enumerate() {
-            places.extend(row.cells.iter().enumerate().map(|(column, cell)| (&cell.point.at, (index, column))));
+            places.extend(row.cells.iter().enumerate().map(|(column, cell)| (cell.point.id(), (index, column))));
         }
         Cells { metric, layout: self.clone(), rows, places, comparisons: 1, is_tolerated: false }
     }

@@ -89,7 +89,7 @@ impl<'a> Compared<'a> {
         for study in &self.studies {
             for (index, asked) in study.asked().iter().enumerate() {
                 // The candidates of the question get all rounds together, also those for a ratio along another axis.
-                let rows = asked.rows.iter().flat_map(|row| row.cells.iter().map(move |cell| (&cell.point.at, row)));
+                let rows = asked.rows.iter().flat_map(|row| row.cells.iter().map(move |cell| (cell.point.id(), row)));
                 let row_of: BTreeMap<_, _> = rows.insert_all();
                 for cells in study.axes.iter().map(|metrics| &metrics[index]) {
                     for row in cells.stated() {
@@ -97,7 +97,7 @@ impl<'a> Compared<'a> {
                         let rows: Vec<&Row<'a>> = if std::ptr::eq(cells, asked) {
                             vec![row]
                         } else {
-                            compared.iter().filter_map(|cell| row_of.get(&cell.point.at).copied()).collect()
+                            compared.iter().filter_map(|cell| row_of.get(&cell.point.id()).copied()).collect()
                         };
                         precisions.push((
                             cells.metric,

@@ -71,7 +71,7 @@ fn savings(metrics: &[Cells<'_>], deciding: usize, winners: &[&Point]) -> Vec<Sp
 /// The answer states no ratio of fractions, of counts such as `errors`, or of lower bounds. `no outage` counts as a
 /// downtime of zero.
 fn largest(cells: &Cells<'_>, winners: &[&Point]) -> Option<(f64, Span)> {
-    let winners: BTreeSet<&Coordinates> = winners.iter().map(|point| &point.at).collect();
+    let winners: BTreeSet<_> = winners.iter().map(|point| point.id()).collect();
     let mut rows = cells.stated();
     rows.retain(|row| row.candidates().len() > 1);
     rows.shared_sort_by_cached_key(|row| sort_key(&row.conditions));
@@ -81,7 +81,7 @@ fn largest(cells: &Cells<'_>, winners: &[&Point]) -> Option<(f64, Span)> {
     if rankings.iter().any(|it| it.has_sound) {
         rankings.retain(|it| it.has_sound);
     }
-    let has_winner = |it: &Ranking<'_>| it.row.cells.iter().any(|cell| winners.contains(&cell.point.at));
+    let has_winner = |it: &Ranking<'_>| it.row.cells.iter().any(|cell| winners.contains(&cell.point.id()));
     if rankings.iter().any(has_winner) {
         rankings.retain(has_winner);
     }

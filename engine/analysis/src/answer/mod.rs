@@ -275,8 +275,8 @@ fn show_the_best(metrics: &mut [Cells<'_>], question: &Question, limits: Option<
         return;
     }
     let contest = Contest::of(metrics, deciding(metrics, question, limits));
-    if let Some(at) = contest.and_then(|contest| Some(contest.winners().last()?.at.clone())) {
-        metrics.iter_mut().for_each(|cells| cells.show(&at));
+    if let Some(best) = contest.and_then(|contest| Some(contest.winners().last()?.id())) {
+        metrics.iter_mut().for_each(|cells| cells.show(best));
     }
 }
 
@@ -296,7 +296,7 @@ pub(super) fn charted<'a>(groups: &'a [Group], question: &Question, mut parts: V
 
 /// Returns the cells of a metric as JSON, each point once.
 fn documents(cells: &Cells<'_>) -> Vec<Json> {
-    let points = grouped(cells.shown().flat_map(|row| &row.cells), |cell| &cell.point.at);
+    let points = grouped(cells.shown().flat_map(|row| &row.cells), |cell| cell.point.id());
     let document = |(_, alike): (_, Vec<&Cell<'_>>)| {
         let Cell { point, estimate, .. } = alike[0];
         json!({

@@ -19,7 +19,7 @@ use crate::points::Point;
 /// Returns a chart for each metric of the answer.
 pub(super) fn section(
     cells: &[Cells<'_>],
-    overloads: &Overloads<'_>,
+    overloads: &Overloads,
     slo: &SloLines,
     layout: &mut PageLayout,
 ) -> Option<Section> {
@@ -40,7 +40,7 @@ pub(super) fn section(
     Section { bars, ..Section::new("answer", "Answer", &[&text]) }.unless_empty()
 }
 
-fn drawn(cells: &Cells<'_>, overloads: &Overloads<'_>, id: String, slo: &SloLines, layout: &mut PageLayout) -> Bars {
+fn drawn(cells: &Cells<'_>, overloads: &Overloads, id: String, slo: &SloLines, layout: &mut PageLayout) -> Bars {
     let metric = cells.metric;
     let all = || cells.shown().flat_map(|row| &row.cells);
     let names = distinct(all().map(|cell| &cell.name));

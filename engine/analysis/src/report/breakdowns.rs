@@ -42,7 +42,7 @@ fn chart(
     points: &[&Point],
     rows: &[&Varied],
     parts: &[String],
-    overloads: &Overloads<'_>,
+    overloads: &Overloads,
 ) -> Bars {
     let mut spreads = Vec::new();
     let mut groups = Vec::new();

@@ -5,33 +5,33 @@ use std::collections::BTreeMap;
 use quorumbench_config::sorting::InsertAll;
 use quorumbench_config::spec::metrics::Metric;
 pub(super) use quorumbench_harness::diagnosis::warnings::OVERLOADED;
-use quorumbench_harness::results::{Coordinates, PointRecord, PointWarning, Shortfall};
+use quorumbench_harness::results::{PointRecord, PointWarning, Shortfall};
 
 use super::document::Dot;
-use crate::points::{Group, Point};
+use crate::points::{Group, Point, PointId};
 
 /// The points of a group that do not hold their rates.
-pub(super) struct Overloads<'a> {
-    shortfalls: BTreeMap<&'a Coordinates, Option<Shortfall>>,
+pub(super) struct Overloads {
+    shortfalls: BTreeMap<PointId, Option<Shortfall>>,
 }
 
-impl<'a> Overloads<'a> {
-    pub(super) fn of(group: &'a Group) -> Self {
+impl Overloads {
+    pub(super) fn of(group: &Group) -> Self {
         let mut shortfalls: BTreeMap<_, _> =
-            group.points.iter().map(|point| (&point.at, without_curve(point))).insert_all();
+            group.points.iter().map(|point| (point.id(), without_curve(point))).insert_all();
         for step in group.curves().into_iter().flat_map(|curve| curve.steps) {
-            shortfalls.extend(step.points.iter().map(|point| (&point.at, step.shortfall)));
+            shortfalls.extend(step.points.iter().map(|point| (point.id(), step.shortfall)));
         }
         Self { shortfalls }
     }
 
     pub(super) fn contains(&self, point: &Point) -> bool {
-        self.shortfalls.get(&point.at).is_some_and(Option::is_some)
+        self.shortfalls.get(&point.id()).is_some_and(Option::is_some)
     }
 
     /// Returns the doubt about a point that does not hold its rate.
     pub(super) fn doubt(&self, point: &Point) -> Option<PointWarning> {
-        self.shortfalls.get(&point.at)?.map(|shortfall| PointWarning::new(OVERLOADED, cause(shortfall)))
+        self.shortfalls.get(&point.id())?.map(|shortfall| PointWarning::new(OVERLOADED, cause(shortfall)))
     }
 
     /// Returns all reasons to doubt a metric of a point.

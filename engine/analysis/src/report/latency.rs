@@ -37,7 +37,7 @@ pub(super) fn section(group: &Group, slo: &SloLines, layout: &mut PageLayout) ->
     Section { charts, ..Section::new("latency", "Latency and throughput", &[text]) }.unless_empty()
 }
 
-fn plots(arrangement: &Arrangement<'_>, overloads: &Overloads<'_>, slo: &SloLines) -> Vec<Plot> {
+fn plots(arrangement: &Arrangement<'_>, overloads: &Overloads, slo: &SloLines) -> Vec<Plot> {
     let has_staleness = arrangement.points().any(|point| point.value(Metric::known(MERGING[0])).is_some());
     let names = RESPONSE.iter().chain(MERGING.iter().filter(|_| has_staleness));
     let mut metrics: Vec<Metric> = names.map(|name| Metric::known(name)).collect();
@@ -48,7 +48,7 @@ fn plots(arrangement: &Arrangement<'_>, overloads: &Overloads<'_>, slo: &SloLine
 fn plot(
     Arrangement { legend, panels, .. }: &Arrangement<'_>,
     measure: Metric,
-    overloads: &Overloads<'_>,
+    overloads: &Overloads,
     slo: &SloLines,
 ) -> Plot {
     let contents: Vec<Content> = panels.iter().map(|panel| content(panel, legend, measure, overloads)).collect();
@@ -63,7 +63,7 @@ fn plot(
 }
 
 /// Returns lines through the points, sorted by load.
-fn content(panel: &Panel<'_>, legend: &[LegendEntry], measure: Metric, overloads: &Overloads<'_>) -> Content {
+fn content(panel: &Panel<'_>, legend: &[LegendEntry], measure: Metric, overloads: &Overloads) -> Content {
     let mut content = Content::default();
     for line in &panel.lines {
         let mut points = line.points.clone();
@@ -89,7 +89,7 @@ fn has_loads(line: &[&Point]) -> bool {
     line.iter().any(|point| load(point).to_bits() != load(line[0]).to_bits())
 }
 
-fn dot(point: &Point, measure: Metric, overloads: &Overloads<'_>) -> Option<Dot> {
+fn dot(point: &Point, measure: Metric, overloads: &Overloads) -> Option<Dot> {
     let throughput = Metric::known("throughput");
     let runs: Vec<[f64; 2]> =
         point.lines.iter().filter_map(|line| Some([throughput.of(line)?, measure.of(line)?])).collect();

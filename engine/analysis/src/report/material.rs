@@ -133,7 +133,7 @@ impl<'a> Roles<'a> {
         Self { groups, columns, lines, direction }
     }
 
-    fn arrange<'p>(&self, points: &[&'p Point], overloads: &Overloads<'_>) -> Vec<Arrangement<'p>> {
+    fn arrange<'p>(&self, points: &[&'p Point], overloads: &Overloads) -> Vec<Arrangement<'p>> {
         let entries = self.entries(points);
         split(points, &self.groups).iter().map(|points| self.arrangement(points, &entries, overloads)).collect()
     }
@@ -162,7 +162,7 @@ impl<'a> Roles<'a> {
         &self,
         points: &[&'p Point],
         entries: &BTreeMap<Vec<usize>, LegendEntry>,
-        overloads: &Overloads<'_>,
+        overloads: &Overloads,
     ) -> Arrangement<'p> {
         let present: BTreeSet<Vec<usize>> = points.iter().map(|point| ranks(point, &self.lines)).collect();
         let legend: Vec<LegendEntry> = present.iter().map(|ranks| entries[ranks].clone()).collect();

@@ -5,7 +5,6 @@ use std::collections::BTreeMap;
 use quorumbench_config::sorting::SharedSort;
 use quorumbench_config::spec::Question;
 use quorumbench_config::spec::metrics::{Metric, Scale};
-use quorumbench_harness::results::Coordinates;
 
 use super::document::{Axis, ChartSeries, Dot, LegendEntry, ReportUnit, Section};
 use super::doubts::{OVERLOADED, Overloads};
@@ -16,7 +15,7 @@ use super::quantity::{Quantity, key_of};
 use super::slo::SloLines;
 use super::{extent, latency};
 use crate::answer::{Cells, parts};
-use crate::points::{Group, LED_BY, LOAD, Point};
+use crate::points::{Group, LED_BY, LOAD, Point, PointId};
 
 /// Axis for the number of nodes.
 const NODES: &str = "nodes";
@@ -31,10 +30,10 @@ pub(super) struct Sweep<'a> {
     /// Numeric axes: those of the question first.
     quantities: Vec<Quantity<'a>>,
     metrics: Vec<Metric>,
-    overloads: Overloads<'a>,
+    overloads: Overloads,
     slo: &'a SloLines,
     /// Doubts of each cell of the answer, under all conditions, by its metric and point.
-    cells: BTreeMap<(&'static str, &'a Coordinates), Vec<String>>,
+    cells: BTreeMap<(&'static str, PointId), Vec<String>>,
 }
 
 /// Returns the section with the answer's metrics over each numeric axis, except those that another section draws.
@@ -82,7 +81,7 @@ impl<'a> Sweep<'a> {
             self.metrics.push(cells.metric);
         }
         for cell in cells.shown().flat_map(|row| &row.cells) {
-            self.cells.insert((cells.metric.name, &cell.point.at), cell.marks());
+            self.cells.insert((cells.metric.name, cell.point.id()), cell.marks());
         }
     }
 
@@ -153,7 +152,7 @@ impl<'a> Sweep<'a> {
     fn plots(&self, quantity: &Quantity<'_>, arrangement: &mut Arrangement<'_>) -> Vec<Plot> {
         let mut plots = Vec::new();
         for &metric in self.metrics.iter().filter(|&&metric| !self.has_own_section(metric, quantity)) {
-            if arrangement.points().any(|point| self.cells.contains_key(&(metric.name, &point.at))) {
+            if arrangement.points().any(|point| self.cells.contains_key(&(metric.name, point.id()))) {
                 let contents = self.contents(metric, quantity, arrangement);
                 plots.extend(self.plot(
                     heading_of(metric, &quantity.axis.label),
@@ -204,7 +203,7 @@ impl<'a> Sweep<'a> {
 
     fn dot(&self, metric: Metric, point: &Point, x: f64) -> Option<Dot> {
         let estimate = point.estimate(metric).filter(|estimate| estimate.value.is_finite())?;
-        let of_cell = self.cells.get(&(metric.name, &point.at)).into_iter().flatten();
+        let of_cell = self.cells.get(&(metric.name, point.id())).into_iter().flatten();
         let mut doubts = self.overloads.all_doubts(point, metric);
         doubts.extend(of_cell.filter(|&doubt| doubt != OVERLOADED).cloned());
         let y_range = estimate.interval.filter(|[_, high]| high.is_finite());
