@@ -52,12 +52,13 @@ KV = "machine=kv warmup=1200ms duration=400ms"
 HEAD_BYTES = 64
 BATCH_HEAD_BYTES = 24
 PREFIX_BYTES = 4
+LENGTH_BYTES = 2
 # Bytes of a value, commands of a batch, and commands outstanding.
 SIZES = {"16 B": (16, 64, 256), "1 KiB": (1 << 10, 64, 256), "64 KiB": (64 << 10, 1, 32), "1 MiB": (1 << 20, 1, 32)}
 LARGE_MIX = "99.99% 16B + 0.01% 1MB"
 SYNCED = "durability=fsync window=4096 warmup=2500ms duration=1s"
 # Bytes of a command, commands outstanding, and MiB between snapshots. The last is small enough for logs to recycle their
-# segments before the warm-up ends, and at least 64 times the outstanding bytes, which they record again after each snapshot.
+# segments before the warm-up ends.
 DISK_ROWS = [(16, 1024, 16), (16, 16384, 32), (1000, 384, 32), (1000, 4096, 256)]
 SEGMENTS = 4
 # Student's t for 95 %, by the degrees of freedom.
@@ -261,22 +262,28 @@ class Sizes(Interleaved):
 
 
 class Floors(Interleaved):
-    """Raft with one command in each slot, beside bare programs that move as many bytes."""
+    """Raft over QUIC and TCP, beside bare programs that move as many bytes."""
+
+    # Commands of a batch, commands outstanding, and the bytes that a packed frame adds to each command besides its prefix.
+    LOADS = ((1, 4096, LENGTH_BYTES + BATCH_HEAD_BYTES), (64, 16384, 0))
+    RATIOS = (("quic", "uring"), ("bare quic log", "uring"), ("bare quic log", "bare tcp log"))
 
     def rows(self) -> Rows:
-        # The commands of a closed loop travel together, so the bare programs get them as two batches, or as four.
-        # In Raft, a command of 16 bytes takes 108 on each of its three connections: it has a frame's header of 64
-        # bytes, a batch's header of 24, and a length prefix of 4. So most of the bytes that QUIC encrypts are headers.
-        payload = HEAD_BYTES + BATCH_HEAD_BYTES + 16
-        rows = {f"Raft over `{name}`": row_of(f"commands=1 outstanding=4096 transport={name}") for name in ("uring", "quic")}
-        for name in ("tcp log", "quic log"):
-            rows |= {f"bare {name}, in blocks of {block:,} commands": bare_row_of(name, payload, block, 4096) for block in (2048, 1024)}
+        rows = {}
+        for commands, outstanding, added in self.LOADS:
+            load = f"commands={commands} outstanding={outstanding}"
+            rows |= {f"{commands}: {name}": row_of(f"{load} transport={name}") for name in ("uring", "quic")}
+            # The commands of a closed loop travel together, so the bare programs get them as two batches.
+            for name in ("tcp log", "quic log"):
+                rows[f"{commands}: bare {name}"] = bare_row_of(name, added + 16, outstanding // 2, outstanding)
         return rows
 
     def text(self, samples: Samples) -> str:
-        bases = [row["per_s"] for row in samples.values()][:2]
-        lines = [[each, *(ratio_text(row["per_s"], base) for base in bases)] for each, row in samples.items()]
-        return markdown(["program", "throughput / Raft over `uring`", "/ Raft over `quic`"], lines)
+        lines = []
+        for commands, *_ in self.LOADS:
+            ratios = [ratio_text(*(samples[f"{commands}: {name}"]["per_s"] for name in pair)) for pair in self.RATIOS]
+            lines.append([str(commands), *ratios])
+        return markdown(["commands per batch", *(" / ".join(pair) for pair in self.RATIOS)], lines)
 
 
 class LargeAmongSmall(Interleaved):
@@ -350,8 +357,7 @@ class Logs(Interleaved):
     def measure(payload: int, outstanding: int, snapshot_mib: int) -> Sample:
         sizes = f"snapshot_bytes={snapshot_mib}MiB segment={snapshot_mib // SEGMENTS}MiB"
         point = measure(*f"{SYNCED} {sizes} payload={payload}B outstanding={outstanding}".split())
-        # This counts only the commands. With small ones, the headers of records and their padding are another twelfth
-        # of a log. The bare writers get the same bytes per sync and the same file size as the logs.
+        # This counts only the commands. The bare writers get the same bytes per sync and the same file size as the logs.
         logged = bare_writers.LOGS * point["completed_per_s"] * (PREFIX_BYTES + payload)
         size = round(logged / point["storage"]["syncs_per_s"])
         with tempfile.TemporaryDirectory(dir=".") as folder:

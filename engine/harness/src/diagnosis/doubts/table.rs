@@ -28,7 +28,8 @@ pub fn warning_kinds() -> impl Iterator<Item = &'static WarningKind> {
 
 /// Returns the kind of a code, which may be that of a stored run.
 pub fn named(code: &str) -> Option<&'static WarningKind> {
-    warning_kinds().find(|kind| kind.code == current_code(code))
+    let code = current_code(code);
+    warning_kinds().find(|kind| kind.code == code)
 }
 
 /// The code of a metric that stands over a doubtful baseline, or leaves out the slowest cases.
