@@ -60,7 +60,7 @@ pub struct CommandCost {
     /// of the replica that delivered most in the window; null if there were none.
     #[serde(default)]
     pub messages_per_slot: Option<f64>,
-    /// Bytes of protocol frames between replicas per slot, heads included.
+    /// Bytes of protocol frames between replicas per slot, each with its header, as before frames are packed.
     #[serde(default)]
     pub bytes_per_slot: Option<f64>,
     /// Rounds of phase 1 started per slot; zero for a protocol that does not run it for each slot.
