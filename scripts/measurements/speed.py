@@ -384,7 +384,7 @@ TABLES = {
     "transports": Answer("commands=1", {"transport": "uring"}, transport=["uring", "tokio-tcp", "quic"]),
     "floors": Floors(),
     "null": Answer(base=RAFT, protocol=["echo", *CONSENSUS, "crdt-store"]),
-    "threads": Answer(base={"threads": "own", "transport": "uring"}, threads=["own", "shared"], transport=["uring", "mem"]),
+    "threads": Answer(base={"threads": "own"}, threads=["own", "shared"]),
     # On two cores, the leader and a follower apply their commands on the same core.
     "kv": Answer(KV, RAFT, protocol=[*CONSENSUS, "crdt-store"]),
     "kv-logs": Answer("machine=kv warmup=1200ms duration=2s", durability=["none", "fsync"], commands=[1, 64]),

@@ -104,21 +104,42 @@ fn the_clients_bytes_are_the_followers_bytes() {
     assert_eq!(copied, 0);
 }
 
-/// Nothing is copied with `mem`. With sockets, only frames that span two receive buffers are.
+/// Nothing is copied with `mem`. With sockets, batches from `transport.gather_threshold` on are not.
 #[test]
 fn less_than_a_hundredth_of_the_payload_is_copied() {
-    for transport in ["mem", "uring"] {
+    for (transport, commands, payload) in [("mem", 1, "16B"), ("mem", 64, "16B"), ("uring", 64, "64B")] {
         if transport == "uring" && !support::uring_works() {
             continue;
         }
         let config = format!(
             "cluster = {{ transport = '{transport}', election_timeout = '10m' }}
-            load = {{ arrival = 'closed', outstanding = 1024 }}
+            batch.commands = {commands}
+            load = {{ arrival = 'closed', outstanding = 1024, payload = '{payload}' }}
             run = {{ warmup = '50ms', duration = '2m', until_answered = 100_000 }}"
         );
         let outcome = support::measure(&config, &[]);
         let counters = outcome.replicas.counters.plus(outcome.clients.counters);
         let share = counters.copied_bytes as f64 / counters.sent_bytes as f64;
         assert!(share < 0.01, "{transport}: {} % of what was sent", share * 100.0);
+    }
+}
+
+/// A batch has 44 bytes here, and a header would add 64. Each batch still counts as a frame.
+#[test]
+fn small_batches_share_their_headers_on_sockets() {
+    for protocol in ["raft", "multipaxos", "zab", "star"] {
+        let timeout = if protocol == "star" { "" } else { ", election_timeout = '10m'" };
+        let config = format!(
+            "cluster = {{ protocol = '{protocol}', transport = 'tokio-tcp'{timeout} }}
+            batch = {{ commands = 1, window = 1024 }}
+            load = {{ arrival = 'closed', outstanding = 1024 }}
+            run = {{ warmup = '50ms', duration = '2m', until_answered = 20_000 }}"
+        );
+        let outcome = support::measure(&config, &[]);
+        for counters in [outcome.replicas.counters, outcome.clients.counters] {
+            let bytes_per_frame = counters.sent_bytes / counters.sent_frames;
+            assert!((40..64).contains(&bytes_per_frame), "{protocol}: {counters:?}");
+            assert_eq!(counters.malformed, 0);
+        }
     }
 }

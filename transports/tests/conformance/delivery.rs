@@ -123,7 +123,8 @@ pub(crate) fn frames_may_straddle_chunks<S: UnderTest>() {
 }
 
 pub(crate) fn a_broadcast_shares_one_payload<S: UnderTest>() {
-    let mut cluster = Cluster::new::<S>(4, &patient());
+    // The last record of TLS is short, and would be copied next to its header.
+    let mut cluster = Cluster::new::<S>(4, &Options { gather_threshold: 1024, ..patient() });
     let body = payload(5, 100_000);
     let sent = body.pieces()[0].as_ptr();
     let Transmit { head, .. } = transmit(0, 0, 5, body.clone());

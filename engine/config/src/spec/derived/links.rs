@@ -12,7 +12,7 @@ use crate::spec::keys::value::{Kind, Value};
 use crate::spec::keys::{self, EMULATION};
 use crate::spec::parsing::error::{Complaint, SpecError};
 use crate::spec::parsing::tables::{Given, List, Row, keys_of_list};
-use crate::spec::settings::names::Emulation;
+use crate::spec::settings::names::{Emulation, TransportName};
 use crate::spec::settings::network::{Link, LinkEnd, Network, Way};
 use crate::spec::settings::point::Point;
 use crate::spec::settings::protocol::ProtocolName;
@@ -138,9 +138,9 @@ impl Point {
     }
 
     /// Returns whether the small frames of a burst travel as one. A link that is simulated or emulated delays and loses each frame
-    /// by itself.
+    /// by itself, and `mem` passes handles, and copies nothing.
     pub fn packs_frames(&self) -> bool {
-        !self.is_virtual() && self.network.emulation == Emulation::None
+        !self.is_virtual() && self.network.emulation == Emulation::None && self.cluster.transport != TransportName::Mem
     }
 }
 
