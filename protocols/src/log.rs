@@ -272,7 +272,7 @@ mod tests {
             let head = Head { words: [slot, stamp, before, 0, 0, slots.len() as u64], ..*head };
             out.push(Transmit { to, head, body: Payload::EMPTY });
         };
-        let mut log = log(&Vec::from_iter([1; 21].into_iter().chain([2; 2])));
+        let mut log = log(&[1; 21].into_iter().chain([2; 2]).collect::<Vec<_>>());
         let sent = |log: &SlotLog, first| {
             let mut out = Outbox { pack_frames: Some(pack), ..Outbox::default() };
             log.send(Slot(first), log.last(), Recipients::One(crate::NodeId(1)), &mut out, |slot, entry, before| {
