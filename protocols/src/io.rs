@@ -457,9 +457,9 @@ pub struct Outbox {
     /// Set by a driver whose log takes the records of many small slots as one. Only the built-in protocols call it.
     #[doc(hidden)]
     pub pack_records: Option<PackRecords>,
-    /// Set by a driver that sends the frames of many small slots as one. Only the built-in protocols call it.
+    /// Set by a driver that sends the frames of many slots below this size as one. Only the built-in protocols call it.
     #[doc(hidden)]
-    pub pack_frames: Option<PackFrames>,
+    pub pack_frames: Option<(PackFrames, usize)>,
 }
 
 /// Appends frames for consecutive slots. It gets the head of the first slot's frame, and the increases of its words.

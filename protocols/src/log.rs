@@ -131,9 +131,10 @@ impl SlotLog {
         for (start, mut entries) in self.slices(first, last) {
             let mut slot = start - 1;
             let mut stamp = self.stored(slot).map_or(self.trimmed_stamp, |entry| entry.stamp);
-            if let Some(pack) = out.pack_frames
+            if let Some((pack, threshold)) = out.pack_frames
                 && entries.len() >= MIN_PACKED_FRAMES
-                && let Some((first_head, steps, len)) = packable(start, entries, stamp, head)
+                && let Some((first_head, steps, len)) =
+                    packable(start, entries, stamp, threshold.min(MAX_PACKED_BYTES), head)
             {
                 pack(to, &first_head, steps, &entries[..len], &mut out.transmits);
                 (slot, stamp, entries) = (slot + len as u64, entries[len - 1].stamp, &entries[len..]);
@@ -228,13 +229,14 @@ pub(crate) const MAX_PACKED_BYTES: usize = 4 << 10;
 /// The fewest frames that are cheaper to send as one.
 pub const MIN_PACKED_FRAMES: usize = 16;
 
-/// Finds the small slots at the front of `entries` whose heads differ only in words that grow by one. Returns the first head, the
-/// increases, and the number of these slots. `stamp` is that of the slot before `first`.
+/// Finds the slots at the front of `entries` that are smaller than `threshold`, and whose heads differ only in words that grow by one.
+/// Returns the first head, the increases, and the number of these slots. `stamp` is that of the slot before `first`.
 #[inline(always)]
 fn packable(
     first: Slot,
     entries: &[Entry],
     stamp: u64,
+    threshold: usize,
     head: impl Fn(Slot, &Entry, u64) -> Head,
 ) -> Option<(Head, [u64; 6], usize)> {
     let head = |index: usize, entry, stamp| Head { body_len: 0, ..head(first + index as u64, entry, stamp) };
@@ -244,7 +246,7 @@ fn packable(
     let is_predicted = |&(index, entry): &(usize, _)| {
         let own = head(index, entry, std::mem::replace(&mut stamp, entry.stamp));
         let words_match = (0..steps.len()).all(|at| own.words[at] == one.words[at] + index as u64 * steps[at]);
-        words_match && (own.kind, own.flags) == (one.kind, one.flags) && entry.body.len() < MAX_PACKED_BYTES
+        words_match && (own.kind, own.flags) == (one.kind, one.flags) && entry.body.len() < threshold
     };
     let len = entries.iter().enumerate().take_while(is_predicted).count();
     (len >= MIN_PACKED_FRAMES).then_some((one, steps, len))
@@ -274,7 +276,7 @@ mod tests {
         };
         let mut log = log(&[1; 21].into_iter().chain([2; 2]).collect::<Vec<_>>());
         let sent = |log: &SlotLog, first| {
-            let mut out = Outbox { pack_frames: Some(pack), ..Outbox::default() };
+            let mut out = Outbox { pack_frames: Some((pack, 100)), ..Outbox::default() };
             log.send(Slot(first), log.last(), Recipients::One(crate::NodeId(1)), &mut out, |slot, entry, before| {
                 Head { words: [slot.0, entry.stamp, before, 0, 0, 0], ..Head::default() }
             });
@@ -283,7 +285,7 @@ mod tests {
         assert_eq!(sent(&log, 2), [[2, 1, 1, 0, 0, 20], [22, 2, 1, 0, 0, 0], [23, 2, 2, 0, 0, 0]]);
         assert_eq!(sent(&log, 7).len(), 17, "too few are alike");
         log.truncate_after(Slot(21));
-        log.append(Entry { stamp: 1, kind: DeliveryKind::Batch, body: Bytes::from(vec![0; MAX_PACKED_BYTES]).into() });
+        log.append(Entry { stamp: 1, kind: DeliveryKind::Batch, body: Bytes::from(vec![0; 100]).into() });
         assert_eq!(sent(&log, 2), [[2, 1, 1, 0, 0, 20], [22, 1, 1, 0, 0, 0]]);
     }
 

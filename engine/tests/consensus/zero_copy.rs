@@ -104,10 +104,17 @@ fn the_clients_bytes_are_the_followers_bytes() {
     assert_eq!(copied, 0);
 }
 
-/// Nothing is copied with `mem`. With sockets, batches from `transport.gather_threshold` on are not.
+/// Nothing is copied with `mem`. With sockets, batches from `transport.gather_threshold` on are not, except for the pieces of those
+/// that span two receive buffers.
 #[test]
 fn less_than_a_hundredth_of_the_payload_is_copied() {
-    for (transport, commands, payload) in [("mem", 1, "16B"), ("mem", 64, "16B"), ("uring", 64, "64B")] {
+    for (transport, commands, payload, options) in [
+        ("mem", 1, "16B", ""),
+        ("mem", 64, "16B", ""),
+        ("uring", 64, "16B", "transport.gather_threshold = '1KiB'"),
+        ("uring", 1, "16B", "transport.gather_threshold = '0B'"),
+        ("uring", 64, "256B", ""),
+    ] {
         if transport == "uring" && !support::uring_works() {
             continue;
         }
@@ -115,12 +122,13 @@ fn less_than_a_hundredth_of_the_payload_is_copied() {
             "cluster = {{ transport = '{transport}', election_timeout = '10m' }}
             batch.commands = {commands}
             load = {{ arrival = 'closed', outstanding = 1024, payload = '{payload}' }}
-            run = {{ warmup = '50ms', duration = '2m', until_answered = 100_000 }}"
+            run = {{ warmup = '50ms', duration = '2m', until_answered = 100_000 }}
+            {options}"
         );
         let outcome = support::measure(&config, &[]);
         let counters = outcome.replicas.counters.plus(outcome.clients.counters);
         let share = counters.copied_bytes as f64 / counters.sent_bytes as f64;
-        assert!(share < 0.01, "{transport}: {} % of what was sent", share * 100.0);
+        assert!(share < 0.01, "{config}\n{counters:?}");
     }
 }
 

@@ -203,9 +203,10 @@ impl Client {
         self
     }
 
-    /// Lets the batches of a burst travel as one frame. The driver of each replica must [unpack](crate::load::packing::Unpacker) it.
-    pub fn pack_frames(&mut self) {
-        self.shared.packs_frames = true;
+    /// Lets the batches of a burst travel as one frame, if they are below this size. The driver of each replica must
+    /// [unpack](crate::load::packing::Unpacker) it.
+    pub fn pack_frames(&mut self, threshold: usize) {
+        self.shared.pack_threshold = threshold;
     }
 
     /// Takes all commands from a planner, whose batches are full with `full_batch` of them.

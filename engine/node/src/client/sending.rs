@@ -207,7 +207,7 @@ mod tests {
         let kv = Mix::Kv { payload: 20, reads: 0.5, keys: Keys::Uniform { count: 100 } };
         for (mix, commands) in [(Mix::Opaque { payload: 16 }, 1), (Mix::Opaque { payload: 0 }, 7), (kv, 1), (kv, 3)] {
             let mut clients = [(); 3].map(|()| client(mix, commands));
-            clients[2].pack_frames();
+            clients[2].pack_frames(MAX_BURST_BATCH_BYTES);
             while clients[1].room() > 0 {
                 assert!(clients[1].send_next(Nanos(1), clients[1].room().min(commands)));
             }
@@ -215,7 +215,7 @@ mod tests {
                 let [together, singly, packed] = clients.each_mut().map(|client| {
                     client.turn(now);
                     let is_packed = client.transmits().iter().any(|it| packed_count(&it.head).is_some());
-                    assert_eq!(is_packed, client.shared.packs_frames && now == Nanos(1));
+                    assert_eq!(is_packed, client.shared.pack_threshold > 0 && now == Nanos(1));
                     let mut sent = Vec::new();
                     for Transmit { to, head, body } in client.transmits().drain(..) {
                         let mut frames = vec![Frame { head, body }];

@@ -25,8 +25,8 @@ pub struct Shared {
     pub(super) transmits: Vec<Transmit>,
     /// Buffer for the offsets at which the batches of a burst end.
     pub(super) batch_ends: Vec<usize>,
-    /// True if the batches of a burst travel as one frame.
-    pub(super) packs_frames: bool,
+    /// The size below which the batches of a burst travel as one frame.
+    pub(super) pack_threshold: usize,
     /// Commands in flight, including due ones that are assigned to a group.
     pub in_flight: usize,
     /// The earliest time at which a batch may have to be sent again.
@@ -85,7 +85,7 @@ impl Shared {
             stage: Stage::Searching,
             transmits: Vec::new(),
             batch_ends: Vec::new(),
-            packs_frames: false,
+            pack_threshold: 0,
             in_flight: 0,
             retry_at: Nanos::NEVER,
             keeps_fates: false,

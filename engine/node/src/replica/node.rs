@@ -212,9 +212,9 @@ impl<P: Protocol, M: Machine> Node<P, M> {
         self.outbox.pack_records = Some(super::wal::records::pack);
     }
 
-    /// Lets the frames of many small slots travel as one. The driver of each peer must [unpack](packing::Unpacker) them.
-    pub fn pack_frames(&mut self) {
-        self.outbox.pack_frames = Some(packing::pack_slots);
+    /// Lets the frames of many slots below this size travel as one. The driver of each peer must [unpack](packing::Unpacker) them.
+    pub fn pack_frames(&mut self, threshold: usize) {
+        self.outbox.pack_frames = Some((packing::pack_slots, threshold));
     }
 
     /// Leaves slots up to `slot` out of the counters: they were counted before a restart.

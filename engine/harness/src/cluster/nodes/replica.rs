@@ -57,8 +57,8 @@ pub trait Replica: Send {
     /// Notes that its records go to a log on disk, which can take those of many small slots as one.
     fn pack_records(&mut self) {}
 
-    /// Notes that its peers' drivers unpack frames.
-    fn pack_frames(&mut self) {}
+    /// Notes that its peers' drivers unpack frames, so that those below this size can travel as one.
+    fn pack_frames(&mut self, _threshold: usize) {}
 
     /// Appends the frames of the last turn that go over control connections.
     fn take_control_frames(&mut self, _transmits: &mut Vec<Transmit>) {}
@@ -148,8 +148,8 @@ impl<P: Protocol + Send, M: Machine> Replica for Node<P, M> {
         Self::pack_records(self);
     }
 
-    fn pack_frames(&mut self) {
-        Self::pack_frames(self);
+    fn pack_frames(&mut self, threshold: usize) {
+        Self::pack_frames(self, threshold);
     }
 
     fn durable(&mut self, lsn: Lsn) {

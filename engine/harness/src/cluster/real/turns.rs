@@ -81,7 +81,7 @@ impl RunningReplica {
     ) -> Self {
         let ReplicaWithLog { mut replica, log } = body;
         if point.packs_frames() && point.relays().is_none() {
-            replica.pack_frames();
+            replica.pack_frames(point.transport_options.gather_threshold);
         }
         let has_state = point.cluster.machine != MachineName::Null;
         let watch = StallWatch::new(id.0, point.storage.linger.as_nanos() as u64);
@@ -267,7 +267,7 @@ impl RunningClient {
     pub(crate) fn new(point: &Point, setup: NodeSetup, shared: Arc<Shared>) -> Self {
         let mut client = setup.client(point);
         if point.packs_frames() {
-            client.pack_frames();
+            client.pack_frames(point.transport_options.gather_threshold);
         }
         if let Some(slot) = shared.control.slot() {
             client.show_in(slot);

@@ -36,7 +36,7 @@ impl GroupSession {
         let head = Head { group: self.group, ..Request::Submit.head(shared.options.id) };
         let (to, mut start) = (Recipients::One(to), 0);
         let ranges = shared.batch_ends.iter().map(|&end| std::mem::replace(&mut start, end)..end);
-        if shared.packs_frames && batches >= MIN_PACKED_FRAMES {
+        if batches >= MIN_PACKED_FRAMES && bytes.len() / batches < shared.pack_threshold {
             packing::pack(to, head, [0; 6], ranges.map(|range| (range.len(), [&bytes[range]])), &mut shared.transmits);
         } else {
             shared.transmits.extend(ranges.map(|range| {

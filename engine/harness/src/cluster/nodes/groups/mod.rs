@@ -297,8 +297,8 @@ impl<P: Protocol + Send, M: Machine> Replica for Groups<P, M> {
         self.nodes.iter().for_each(|node| node.add_counts(counts));
     }
 
-    fn pack_frames(&mut self) {
-        self.nodes.iter_mut().for_each(Node::pack_frames);
+    fn pack_frames(&mut self, threshold: usize) {
+        self.nodes.iter_mut().for_each(|node| node.pack_frames(threshold));
     }
 
     fn keep_trace(&mut self) {
