@@ -24,6 +24,8 @@ inputs:
     description: Each night, the commit up to which changes are accepted. The first measured commit that contains it becomes the reference
   reference:
     description: Each night, `false` measures a program or a system without the last accepted commit, for a dedicated machine [default, true]
+  token:
+    description: With `compare`, a token that may write to pull requests. The action then keeps one comment with the comparison up to date
 runs:
   using: composite
   steps:
@@ -63,7 +65,17 @@ runs:
         BASE: ${{ inputs.base }}
         OPTIONS: ${{ inputs.options }}
         COMMIT: ${{ github.event.pull_request.head.sha }}
+        QUORUMBENCH_HAS_TOKEN: ${{ inputs.token != '' }}
       run: QUORUMBENCH=~/quorumbench/bin/quorumbench "$GITHUB_ACTION_PATH/scripts/action.sh"
+    # A step of its own, so that the token is not in the environment of the build or the benchmark.
+    - if: ${{ !cancelled() && inputs.token != '' && inputs.mode == 'compare' && github.event.pull_request.number }}
+      shell: bash
+      env:
+        TOKEN: ${{ inputs.token }}
+        PULL_REQUEST: ${{ github.event.pull_request.number }}
+        COMMIT: ${{ github.event.pull_request.head.sha }}
+        KEY: ${{ github.workflow }} ${{ github.job }} ${{ strategy.job-index }} ${{ inputs.program }} ${{ inputs.system }} ${{ inputs.config }}
+      run: python3 "$GITHUB_ACTION_PATH/scripts/comment.py" "$RUNNER_TEMP/quorumbench-summary.md"
     - if: always() && inputs.mode == 'nightly'
       uses: actions/upload-artifact@v6
       with:

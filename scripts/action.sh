@@ -81,7 +81,7 @@ build_base() (
 # Sorts the options into `terms`, which say how to judge, `pairing`, which need a base, and `measuring`.
 read_options() {
     read -r -d '' -a options <<<"${OPTIONS:-$1}" || true
-    terms=() pairing=() measuring=() fail_on=worse repetitions="" threshold=""
+    terms=() pairing=() measuring=() thresholds=() fail_on=worse repetitions=""
     set -- "${options[@]}"
     while [ $# != 0 ]; do
         case ${1%%=*} in
@@ -101,7 +101,7 @@ read_options() {
         esac
         case $1 in
         --metric) terms+=("${@:1:2}") && { [ -z "${PROGRAM-}${SYSTEM-}" ] || measuring+=("${@:1:2}"); } && shift ;;
-        --threshold) terms+=("${@:1:2}") && threshold=${2-} && shift ;;
+        --threshold) terms+=("${@:1:2}") && thresholds+=("--threshold=${2-}") && shift ;;
         --significance) terms+=("${@:1:2}") && shift ;;
         --accept) ACCEPT=${ACCEPT:+$ACCEPT,}${2-} && shift ;;
         --fail-on) fail_on=${2-} && shift ;;
@@ -132,7 +132,7 @@ compare() {
     code=0
     if [ -n "${SYSTEM-}" ]; then
         run_config --base-system "$base/$SYSTEM" --base-commit "$base_commit" --fail-on "$fail_on" \
-            ${threshold:+"--threshold=$threshold"} || code=$?
+            "${thresholds[@]}" || code=$?
     else
         "$QUORUMBENCH" measure --name bench --commit "$commit" --base-commit "$base_commit" "${options[@]}" \
             --base "$base/$PROGRAM" "./$PROGRAM" || code=$?
@@ -284,6 +284,7 @@ judge() {
 # The runs are kept on a branch, because GitHub removes an idle cache in 7 days.
 nightly() {
     refuse BASE
+    [ "${QUORUMBENCH_HAS_TOKEN-}" != true ] || fail "the input 'token' does nothing with the mode $MODE"
     : "${BRANCH:=results}" "${NAME:=bench}"
     [[ $NAME =~ ^[A-Za-z0-9_][A-Za-z0-9_.-]*$ ]] || fail "the input 'name' must be letters, digits, '-', '_' and '.'"
     git check-ref-format "refs/heads/$BRANCH" || fail "the input 'branch' is not a valid name of a branch"
@@ -326,7 +327,8 @@ project=$PWD
 commit=${COMMIT:-$(git rev-parse HEAD)}
 tree=$(mktemp --directory "$RUNNER_TEMP/tree.XXXXXX")
 base=$(mktemp --directory "$RUNNER_TEMP/base.XXXXXX")
-trap 'rm -rf "$tree" "$base"; git worktree prune' EXIT
+# Each step has a summary of its own, and the next one needs this for its comment.
+trap 'touch "$GITHUB_STEP_SUMMARY"; cp "$GITHUB_STEP_SUMMARY" "$RUNNER_TEMP/quorumbench-summary.md"; rm -rf "$tree" "$base"; git worktree prune' EXIT
 [ -z "${PROGRAM-}" ] || [ -z "${SYSTEM-}${CONFIG-}" ] || fail "the input 'program' goes with neither 'system' nor 'config'"
 case ${MODE:=compare} in
 compare) compare ;;
