@@ -132,6 +132,11 @@ impl Difference {
 }
 
 impl Evidence {
+    /// Returns the share within which two values tie; 0 if they do not.
+    pub(super) const fn tie_within(self) -> f64 {
+        if let Self::Same(share) = self { share } else { 0.0 }
+    }
+
     fn of(ratio: f64, [low, high]: [f64; 2], min_difference: f64) -> Self {
         let reach = high.max(low.recip()) - 1.0;
         if (low > 1.0 || high < 1.0) && ratio.max(ratio.recip()) > 1.0 + min_difference {

@@ -33,6 +33,7 @@ pub mod safety;
 mod shares;
 mod subjects;
 pub mod summary;
+pub mod thresholds;
 pub mod uncertain_rates;
 pub mod verdict;
 

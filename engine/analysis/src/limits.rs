@@ -265,7 +265,7 @@ pub fn wanted_trials(limits: &[Limit], line: &Json) -> Option<usize> {
 }
 
 /// The reason for which a point misses a limit.
-#[derive(Clone, Copy, Debug, Serialize)]
+#[derive(Clone, Copy, Debug, Default, Serialize)]
 #[serde(tag = "cause", rename_all = "snake_case")]
 pub(super) enum Cause {
     Value {
@@ -290,6 +290,7 @@ pub(super) enum Cause {
     },
     NeverEnded,
     UnfinishedTrials,
+    #[default]
     NotMeasured,
     /// A percentile needs more commands.
     TooFewCommands {
@@ -379,6 +380,13 @@ impl Limits {
         let mut causes = of_point.filter_map(|other| other.missed_by(point, &limited));
         // A point that misses another limit anyway gets no further trials, and needs none.
         limit.missed_by(point, &limited).filter(|cause| is_certain(cause) || !causes.any(|other| is_certain(&other)))
+    }
+
+    /// Returns true if a point does not meet the limits, but a longer run might.
+    pub(super) fn is_undecided_at(&self, point: &Point) -> bool {
+        let own = self.limits.iter().filter(|limit| ResultKind::of(&point.lines[0]).has(limit.metric));
+        let mut causes = own.filter_map(|limit| self.missed_by(limit, point)).peekable();
+        causes.peek().is_some() && causes.all(Cause::is_undecided)
     }
 
     /// Returns the highest step that holds, and keeps the limits in every repetition.

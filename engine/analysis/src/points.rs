@@ -22,6 +22,8 @@ use super::subjects::ProgramNames;
 
 /// Axis that distinguishes several runs.
 pub(super) const RUN: &str = "run";
+/// The key under which a manifest that has been read keeps the name that a user gave its run.
+pub(super) const LABEL: &str = "label";
 /// Axis for the leader, where metrics depend on it.
 pub(super) const LED_BY: &str = "led by";
 /// Axis along a curve.
@@ -211,6 +213,13 @@ impl Point {
         Metric::known("throughput").title_in(&self.lines[0])
     }
 
+    /// Returns the nodes of all its trials together; `None` if it has no trials.
+    pub(super) fn node_trials(&self) -> Option<f64> {
+        let of_line =
+            |line: &Json| Some(line[ResultKind::of(line).key]["trials"].as_f64()? * line["axes"]["nodes"].as_f64()?);
+        self.lines.iter().map(of_line).sum()
+    }
+
     pub(super) fn is_closed(&self) -> bool {
         self.axis("arrival") == "closed"
     }
@@ -376,7 +385,7 @@ fn guest_settings<'a>(axis: &'a str, runs: &'a [StoredRun]) -> impl Iterator<Ite
     })
 }
 
-/// Returns the names of the runs: their folders, or their paths if two folders have the same name.
+/// Returns the names of the runs: their labels, those of their experiments if these tell them apart, their folders, or else their paths.
 pub(super) fn run_names(runs: &[StoredRun]) -> Vec<String> {
     let folder = |run: &StoredRun| {
         let whole = run.path.canonicalize().unwrap_or_else(|_| run.path.clone());
@@ -384,8 +393,13 @@ pub(super) fn run_names(runs: &[StoredRun]) -> Vec<String> {
     };
     let folders: Vec<String> = runs.iter().map(folder).collect();
     let unique = |name: &String| folders.iter().filter(|each| *each == name).count() == 1;
-    let name = |(run, folder): (&StoredRun, &String)| {
-        if unique(folder) { folder.clone() } else { run.path.display().to_string() }
+    let name = |(run, folder): (&StoredRun, &String)| match run.manifest[LABEL].as_str() {
+        Some(label) => label.to_owned(),
+        None if runs.len() > 1 && runs.iter().filter(|each| each.name() == run.name()).count() == 1 => {
+            run.name().to_owned()
+        }
+        None if unique(folder) => folder.clone(),
+        None => run.path.display().to_string(),
     };
     runs.iter().zip(&folders).map(name).collect()
 }

@@ -182,7 +182,7 @@ impl SharedMachine {
             fingerprint: [].into(),
             commit: String::new(),
         });
-        let terms = Terms { metrics: vec![p99()], threshold: 0.05, across_hosts: false, partial: false };
+        let terms = Terms { metrics: vec![p99()], thresholds: Vec::new(), across_hosts: false, partial: false };
         Comparison::of(&base, &new, &terms).expect("they compare")
     }
 }

@@ -1,9 +1,50 @@
-//! The assumptions of a simulation that could reverse its prediction: resources on which the config sets no limit.
+//! The assumptions of a simulation that could reverse its prediction, such as resources on which the config sets no limit.
 
 use serde_json::Value as Json;
 
 use super::caveats::{Caveat, UnlimitedResource};
-use crate::points::{Group, Point, amount, contenders};
+use crate::points::{Group, Point, World, amount, contenders};
+
+/// Returns the other assumptions and choices on which the result of some point rests.
+pub(super) fn others(group: &Group) -> impl Iterator<Item = Caveat> {
+    let any = |rule: fn(&Point) -> bool| group.points.iter().any(rule);
+    let has_uneven_disks = any(has_slow_disk) || group.axis("election_timeout").is_some() && any(has_slow_syncs);
+    [
+        (
+            has_uneven_disks && any(|point| point.axis("blocking") == "false") && group.axis("blocking").is_none(),
+            "the leader keeps working during its own syncs; if yours waits for them, as etcd does, set storage.blocking=true",
+        ),
+        (
+            any(|point| point.world() == World::Population && amount(point.axis("interval")).is_some_and(|ns| ns < MIN_ROUND_NS)),
+            "messages arrive within their round here, however short it is; simulate with transport=sim and network.delay",
+        ),
+        (
+            any(|point| point.results.iter().any(|result| result.chosen.contains_key("groups"))),
+            "cluster.groups is \"auto\", so each core of each replica leads one consensus group",
+        ),
+        (
+            any(redirects_stale_reads),
+            "followers are one commit behind, so some stale reads go to the leader; try commit_notice=immediate",
+        ),
+    ]
+    .into_iter()
+    .filter_map(|(applies, text)| applies.then(|| Caveat::Warning { text: text.into() }))
+}
+
+fn has_slow_disk(point: &Point) -> bool {
+    point.results.iter().flat_map(|result| &result.faults).any(|fault| fault.kind == "slow-disk")
+}
+
+/// Returns true if the times of syncs have a tail.
+fn has_slow_syncs(point: &Point) -> bool {
+    point.axis("sync").contains(',')
+}
+
+/// Returns true if clients mix writes with stale reads, and followers learn of a commit only with the next entry.
+fn redirects_stale_reads(point: &Point) -> bool {
+    let has_writes = amount(point.axis("reads")).is_some_and(|share| share > 0.0 && share < 1.0);
+    has_writes && point.axis("mode") == "stale" && point.setting("commit_notice") == "piggyback"
+}
 
 /// Returns each unlimited resource of which some point needs more than ordinary servers have to spare.
 pub(super) fn unlimited(group: &Group) -> Vec<Caveat> {
@@ -47,6 +88,8 @@ fn most_of_a_replica(line: &Json, key: &str) -> Option<f64> {
     (0..replicas).filter_map(of_all_cores).reduce(f64::max)
 }
 
+/// The shortest round that is much longer than a round trip in a data centre.
+const MIN_ROUND_NS: f64 = 10e6;
 /// Bytes per second that a NIC of 1 Gbit/s just carries, and that a cloud's basic volume just writes.
 const ORDINARY_BYTES: f64 = 100e6;
 /// Commands per second that leave each of them 40 us, which a state machine with a B-tree may need.

@@ -62,14 +62,7 @@ pub(super) fn of(run: &StoredRun, groups: &[Group], compared: &Compared<'_>, is_
             caveats.push(Caveat::Checked);
         }
     }
-    if points().any(|point| point.results.iter().any(|result| result.chosen.contains_key("groups"))) {
-        let text = "cluster.groups is \"auto\", so each core of each replica leads one consensus group".into();
-        caveats.push(Caveat::Warning { text });
-    }
-    if points().any(redirects_stale_reads) {
-        let text = "followers are one commit behind, so some stale reads go to the leader; try commit_notice=immediate";
-        caveats.push(Caveat::Hint { text: text.into() });
-    }
+    caveats.extend(groups.iter().flat_map(assumptions::others));
     let last = warning_kinds().filter(|kind| kind.telling == Telling::Last);
     let warnings = last.filter_map(|kind| lines().find_map(|line| PointWarning::text_in(line, kind.code)));
     caveats.extend(warnings.map(|text| Caveat::Warning { text: text.into() }));
@@ -152,12 +145,6 @@ fn unrealistic_links(points: &[&Point], asks_for_cpu: bool) -> impl Iterator<Ite
     ]
     .into_iter()
     .flatten()
-}
-
-/// Returns true if clients mix writes with stale reads, and followers learn of a commit only with the next entry.
-fn redirects_stale_reads(point: &Point) -> bool {
-    let has_writes = amount(point.axis("reads")).is_some_and(|share| share > 0.0 && share < 1.0);
-    has_writes && point.axis("mode") == "stale" && point.setting("commit_notice") == "piggyback"
 }
 
 /// Returns true if a point has faults, loses messages, or has a key that stands for a fault.

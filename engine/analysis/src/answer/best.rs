@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use quorumbench_config::sorting::SharedSort;
 use quorumbench_harness::results::Coordinates;
 
+use super::cells::Standing;
 use super::contest::{Choice, Contest, Outcome, always_level};
 use super::findings::{Alternative, Best, Candidate, MetricName, ObstacleKind, Relation, Value};
 use super::ranking::cost;
@@ -12,29 +13,19 @@ use super::remarks::{self, passed_over};
 use crate::evidence::Evidence;
 use crate::lists::grouped;
 use crate::places::{Place, Scope};
-use crate::points::Point;
 
 impl Contest<'_> {
-    /// Returns the best points of each row, and last the one that the findings name.
-    pub(super) fn winners(&self) -> Vec<&Point> {
-        let outcomes = self.outcomes();
-        let mut winners = Vec::new();
-        let common = common_best(&outcomes);
-        for alike in grouped_by_leaders(&outcomes) {
-            let level = if common.is_empty() { always_level(&alike) } else { common.clone() };
-            let tied: BTreeSet<&Place> = level.iter().skip(1).collect();
-            for outcome in alike {
-                let ties = outcome.ranking.ranked.iter().filter(|cell| tied.contains(&self.place(cell)));
-                winners.extend(ties.map(|cell| cell.point));
-                let named = level.first().and_then(|place| outcome.eligible.get(place).copied());
-                winners.push(named.unwrap_or_else(|| outcome.first()).point);
-            }
-        }
-        winners
-    }
-
     /// Returns one finding if some settings are the best under all conditions, and otherwise one for each set of leaders.
     pub(super) fn findings(&self) -> Vec<Best> {
+        self.choices(finding)
+    }
+
+    /// Returns the order of the points in each row, which begins with the settings that its finding names.
+    pub(super) fn standings(&self) -> Vec<Standing> {
+        self.choices(|choice| Vec::from_iter(choice.standings())).into_iter().flatten().collect()
+    }
+
+    fn choices<T>(&self, of: fn(Choice<'_>) -> T) -> Vec<T> {
         let outcomes = self.outcomes();
         let all: Vec<&Coordinates> = outcomes.iter().map(|outcome| &outcome.ranking.row.conditions).collect();
         let conditions = self.conditions();
@@ -51,10 +42,10 @@ impl Contest<'_> {
             let scope = scope_of(&alike);
             // Each condition has its own share of the load that completes.
             if scope.is_named() && alike[0].obstacle().is_none_or(|obstacle| obstacle.kind != ObstacleKind::Overload) {
-                found.push(finding(Choice::of(self, &alike, scope, &conditions)));
+                found.push(of(Choice::of(self, &alike, scope, &conditions)));
             } else {
                 // "In 7 of 20 settings" would not tell a reader whether theirs is among them.
-                found.extend(alike.chunks(1).map(|one| finding(Choice::of(self, one, scope_of(one), &conditions))));
+                found.extend(alike.chunks(1).map(|one| of(Choice::of(self, one, scope_of(one), &conditions))));
             }
         }
         found
@@ -101,7 +92,7 @@ fn tied_within(choice: &Choice<'_>) -> f64 {
     let level: BTreeSet<&Place> = choice.tied.iter().chain([&choice.at]).collect();
     let others = choice.outcomes.iter().flat_map(|outcome| outcome.ranking.others());
     let tied = others.filter(|(cell, _)| level.contains(&choice.contest.place(cell)));
-    tied.map(|(_, it)| if let Evidence::Same(within) = it.evidence { within } else { 0.0 }).fold(0.0, f64::max)
+    tied.map(|(_, it)| it.evidence.tie_within()).fold(0.0, f64::max)
 }
 
 fn extremes(choice: &Choice<'_>) -> Vec<(MetricName, [Value; 2])> {

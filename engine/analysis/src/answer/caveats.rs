@@ -97,11 +97,6 @@ pub(super) enum Caveat {
     Warning {
         text: String,
     },
-    /// A setting that the config does not vary may meet an SLO that all points miss.
-    #[serde(rename = "warning")]
-    Hint {
-        text: String,
-    },
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]

@@ -8,23 +8,20 @@ use quorumbench_config::spec::metrics::{Metric, ResultKind};
 use quorumbench_config::text::joined;
 use quorumbench_harness::diagnosis::doubts::{Doubt, ENDLESS, LOWER_BOUNDS, WarningKind, WarningSeverity};
 use quorumbench_harness::results::{Coordinates, WORLD};
-use serde_json::Value as Json;
 
 use super::findings::{Extent, Obstacle, Value};
 use super::obstacles;
 use super::problems::extent_of_downtime;
-use super::wording::capitalized;
 use crate::estimate::Estimate;
 use crate::limits::Limits;
 use crate::lists::{bounds, distinct, grouped};
-use crate::max_throughput::MAX_THROUGHPUT;
-use crate::places::{axis_text, coordinate};
+use crate::places::coordinate;
 use crate::points::{Group, LED_BY, LOAD, Point, PointId, Varied, contenders, setting_text};
 
 /// The cells of one metric.
 pub(crate) struct Cells<'a> {
     pub(crate) metric: Metric,
-    pub(super) layout: Layout<'a>,
+    pub(crate) layout: Layout<'a>,
     /// Rows under all conditions. Only those with the fixed ones are shown.
     pub(super) rows: Vec<Row<'a>>,
     /// The last row of each point, and its place in that row.
@@ -60,6 +57,22 @@ pub(crate) struct Cell<'a> {
     pub(super) obstacle: Option<Obstacle>,
 }
 
+/// The order of the points in one row.
+pub(super) struct Standing {
+    /// The best point or else the nearest, those that tie with it, the other eligible ones, and last those that are ruled out.
+    pub(super) points: Vec<PointId>,
+    /// The number of the first two kinds.
+    pub(super) winners: usize,
+    pub(super) is_decided: bool,
+}
+
+impl Standing {
+    /// Returns the best point under the last conditions that have one, or else the nearest.
+    pub(super) fn best(all: &[Self]) -> Option<PointId> {
+        all.iter().max_by_key(|it| it.is_decided).map(|it| it.points[0])
+    }
+}
+
 impl<'a> Cells<'a> {
     pub(crate) fn shown(&self) -> impl Iterator<Item = &Row<'a>> {
         self.rows.iter().filter(|row| row.is_shown)
@@ -67,25 +80,36 @@ impl<'a> Cells<'a> {
 
     /// Lays out the same cells along other axes, with all remaining ones as conditions.
     pub(super) fn along(&self, axes: &[&'a Varied]) -> Self {
+        self.laid_out(&self.layout.along(axes))
+    }
+
+    fn laid_out(&self, layout: &Layout<'a>) -> Self {
         let known: BTreeMap<PointId, &Cell<'a>> = self.all().map(|cell| (cell.point.id(), cell)).insert_all();
         let cell_of =
             |point: &'a Point| known.get(&point.id()).map_or_else(|| Cell::of(point, self.metric), |&it| it.clone());
         Self {
             comparisons: self.comparisons,
             is_tolerated: self.is_tolerated,
-            ..self.layout.along(axes).cells_of(self.metric, &cell_of)
+            ..layout.cells_of(self.metric, &cell_of)
         }
     }
 
     /// Returns the cell of a point, if that has a value.
     pub(super) fn of_point(&self, point: &Point) -> Option<&Cell<'a>> {
-        let &(row, column) = self.places.get(&point.id())?;
-        Some(&self.rows[row].cells[column]).filter(|cell| cell.estimate.is_some())
+        self.of_id(point.id()).filter(|cell| cell.estimate.is_some())
     }
 
-    /// Shows the rows that have this point's values on the axes that the question leaves out.
-    pub(super) fn show(&mut self, point: PointId) {
-        let Some(&(row, _)) = self.places.get(&point) else { return };
+    pub(super) fn of_id(&self, point: PointId) -> Option<&Cell<'a>> {
+        self.places.get(&point).map(|&(row, column)| &self.rows[row].cells[column])
+    }
+
+    /// Shows the rows of the best points. A setting that the question leaves out has all its values if they differ in it.
+    pub(super) fn show(&mut self, standings: &[Standing]) {
+        let winners: Vec<&Point> = standings.iter().filter_map(|it| Some(self.of_id(it.points[0])?.point)).collect();
+        let mut layout = self.layout.clone();
+        layout.across.extend(layout.fixed.extract_if(.., |axis| !axis.is_condition && axis.varies(&winners)));
+        *self = self.laid_out(&layout);
+        let Some(&(row, _)) = Standing::best(standings).and_then(|best| self.places.get(&best)) else { return };
         let fixed = |row: &Row<'_>| -> Vec<Option<String>> {
             self.layout.fixed.iter().map(|axis| row.conditions.get(&axis.name).cloned()).collect()
         };
@@ -94,12 +118,12 @@ impl<'a> Cells<'a> {
         self.rows.iter_mut().zip(are_shown).for_each(|(row, is_shown)| row.is_shown = is_shown);
     }
 
-    fn all(&self) -> impl Iterator<Item = &Cell<'a>> {
+    pub(super) fn all(&self) -> impl Iterator<Item = &Cell<'a>> {
         self.rows.iter().flat_map(|row| &row.cells)
     }
 
     /// Returns true for the single rates of curves, which the run chose and the config did not ask for.
-    pub(super) fn is_searched(&self) -> bool {
+    pub(crate) fn is_searched(&self) -> bool {
         self.shown().flat_map(|row| &row.cells).any(|cell| cell.point.is_searched)
     }
 
@@ -139,22 +163,6 @@ impl<'a> Cells<'a> {
             if self.quantity().is_some() { others } else { others * (others + 1) / 2 }
         };
         self.stated().into_iter().map(pairs).sum()
-    }
-
-    /// Returns words such as `Median response time (p50) by protocol`.
-    pub(crate) fn title(&self) -> String {
-        let (name, definition) = (self.metric.label(), self.metric.definition);
-        let axes: Vec<&str> = self.layout.compared.iter().map(|axis| axis_text(&axis.name)).collect();
-        let by = if axes.is_empty() { String::new() } else { format!("by {}", joined(&axes, "and")) };
-        let subject = if name == MAX_THROUGHPUT.name {
-            "Max throughput".into()
-        } else if name == definition {
-            capitalized(name)
-        } else {
-            format!("{} ({name})", capitalized(definition))
-        };
-        let words = [&subject, &self.layout.part, &by];
-        words.into_iter().filter(|word| !word.is_empty()).cloned().collect::<Vec<_>>().join(" ")
     }
 }
 
@@ -205,11 +213,8 @@ impl<'a> Cell<'a> {
 
     /// Returns true if the trials had no case among their nodes, but would expect fewer than five at the `other` share.
     pub(super) fn is_zero_by_chance(&self, metric: Metric, other: &Estimate) -> bool {
-        let cases =
-            |line: &Json| Some(line[ResultKind::of(line).key]["trials"].as_f64()? * line["axes"]["nodes"].as_f64()?);
-        let cases: Option<f64> = self.point.lines.iter().map(cases).sum();
         let is_only_zero = metric.is_share() && metric.is_mean() && self.value() == 0.0 && other.value > 0.0;
-        is_only_zero && cases.is_some_and(|cases| cases * other.value < 5.0)
+        is_only_zero && self.point.node_trials().is_some_and(|cases| cases * other.value < 5.0)
     }
 
     /// Returns the value, or else not a number.
@@ -263,14 +268,14 @@ impl<'a> Cell<'a> {
 
 /// The roles of the axes in a part of a run.
 #[derive(Clone)]
-pub(super) struct Layout<'a> {
+pub(crate) struct Layout<'a> {
     pub(super) family: &'static ResultKind,
     /// Words that tell this part of the run from the others, such as `in a closed loop`.
-    pub(super) part: String,
+    pub(crate) part: String,
     points: Vec<&'a Point>,
     /// All axes that vary in the run.
     pub(super) axes: Vec<&'a Varied>,
-    pub(super) compared: Vec<&'a Varied>,
+    pub(crate) compared: Vec<&'a Varied>,
     /// Conditions of which each setting is shown.
     pub(super) across: Vec<&'a Varied>,
     /// Conditions of which one setting is shown: that of the best point, or else the last that has a metric.
@@ -290,7 +295,7 @@ const MAX_UNEQUAL_SHARE: f64 = 0.5;
 const MAX_CELLS: usize = 24;
 
 impl<'a> Layout<'a> {
-    pub(super) fn of(group: &'a Group, points: &[&'a Point], question: &Question, part: String) -> Self {
+    pub(crate) fn of(group: &'a Group, points: &[&'a Point], question: &Question, part: String) -> Self {
         let axes = group.axes_but(&[WORLD]);
         let varying = |name: &String| group.axis(name).filter(|axis| axis.varies(points));
         let asked = question.by.iter().map(|names| names.iter().filter_map(varying).collect::<Vec<_>>());
@@ -360,7 +365,7 @@ impl<'a> Layout<'a> {
         if kept.is_empty() { self.points.clone() } else { kept }
     }
 
-    pub(super) fn cells(&self, metric: Metric, limits: Option<&Limits>) -> Cells<'a> {
+    pub(crate) fn cells(&self, metric: Metric, limits: Option<&Limits>) -> Cells<'a> {
         let cell_of = |point| Cell { obstacle: obstacles::of(point, metric, limits), ..Cell::of(point, metric) };
         let is_limited = limits.is_some_and(|limits| limits.metrics().any(|it| it == metric));
         Cells {

@@ -152,12 +152,11 @@ impl<'a> Study<'a> {
     }
 }
 
-/// Returns the index of the metric by which settings are ranked. With a question, and for trials, that is the first metric on which
-/// the SLO has no condition. Without either, only a share of failures that the SLO limits is skipped. An SLO on the share of nodes
-/// that are reached leaves the cost. If all settings that meet the SLO tie by that metric, the main one decides.
+/// Returns the index of the metric by which settings are ranked. Without a question, the costs that an SLO leaves come first. With a
+/// question, and for trials, a metric on which the SLO has a condition is skipped, and otherwise only a share of failures. If all
+/// eligible settings tie by the costs and by the next metric, the main one decides.
 pub(super) fn deciding(metrics: &[Cells<'_>], question: &Question, limits: Option<&Limits>) -> usize {
     let limited: Vec<Metric> = limits.into_iter().flat_map(Limits::metrics).collect();
-    let trade_off = metrics[0].layout.family.trade_off.as_ref();
     let has_order = !question.metrics.is_empty() || metrics[0].layout.family.key != COMMANDS.key;
     let is_settled =
         |metric: Metric| limited.contains(&metric) && (has_order || metric.is_share() && !metric.more_is_better);
@@ -165,12 +164,13 @@ pub(super) fn deciding(metrics: &[Cells<'_>], question: &Question, limits: Optio
         let is_negligible = question.metrics.is_empty() && cells.is_negligible();
         !cells.is_chance() && !is_negligible && !is_settled(cells.metric)
     };
-    let leaves_cost = question.metrics.is_empty() && limited.iter().any(|metric| metric.is_share());
-    let is_cost = |cells: &Cells<'_>| leaves_cost && trade_off.is_some_and(|it| it.cost == cells.metric.name);
-    let cost = metrics.iter().position(|cells| is_open(cells) && is_cost(cells));
-    let index = cost.or_else(|| metrics.iter().position(is_open)).unwrap_or_default();
-    let is_level = index > 0 && !metrics[0].is_chance() && Contest::of(metrics, index).is_some_and(|it| it.is_level());
-    if is_level { 0 } else { index }
+    let costs = metrics[0].layout.costs(limits);
+    let is_cost = |index: &usize| costs.contains(&metrics[*index].metric);
+    let mut open: Vec<usize> = (0..metrics.len()).filter(|&index| is_open(&metrics[index])).collect();
+    open.shared_sort_by_key(|index| question.metrics.is_empty() && !is_cost(index));
+    open.truncate(open.iter().take_while(|index| is_cost(index)).count() + 1);
+    let decides = |&index: &usize| index == 0 || Contest::of(metrics, index).is_none_or(|it| !it.is_level());
+    open.iter().copied().find(decides).or(open.pop().filter(|_| metrics[0].is_chance())).unwrap_or_default()
 }
 
 /// Returns the comparisons of a row, each the second cell over the first: every candidate over the best, or of amounts the largest

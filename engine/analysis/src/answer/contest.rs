@@ -4,8 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use quorumbench_config::sorting::{InsertAll, SharedSort};
 
-use super::cells::{Cell, Cells, Row};
+use super::cells::{Cell, Cells, Row, Standing};
 use super::findings::{MetricName, Obstacle, TieBreak, Value};
+use super::metrics::WAKE_UPS;
 use super::problems;
 use super::ranking::Ranking;
 use crate::evidence::{Difference, Evidence};
@@ -52,7 +53,7 @@ impl<'a> Contest<'a> {
         settings.first()?;
         let mut metrics: Vec<Cells<'a>> = metrics.iter().map(|cells| cells.along(&settings)).collect();
         metrics[..=deciding].rotate_right(1);
-        metrics[1..].shared_sort_by_key(|cells| cells.is_tolerated);
+        metrics[1..].shared_sort_by_key(|cells| (cells.is_tolerated, cells.metric.name != WAKE_UPS));
         settings.retain(|axis| axis.name != LED_BY);
         metrics[0].stated().iter().any(|row| row.candidates().len() > 1).then_some(Self { metrics, settings })
     }
@@ -201,6 +202,18 @@ impl<'a> Choice<'a> {
             std::mem::swap(&mut at, winner);
         }
         Self { contest, outcomes, scope, conditions, at, tied, undecided }
+    }
+
+    pub(super) fn standings(&self) -> impl Iterator<Item = Standing> {
+        let tied: BTreeSet<&Place> = self.tied.iter().collect();
+        self.outcomes.iter().map(move |Outcome { ranking, .. }| {
+            let all = ranking.ranked.iter().chain(ranking.ruled_out.iter().map(|(cell, _)| cell));
+            let key = |place: Place| (place != self.at, !tied.contains(&place));
+            let mut all: Vec<_> = all.map(|cell| (key(self.contest.place(cell)), cell.point.id())).collect();
+            all.shared_sort_by_key(|&(key, _)| key);
+            let (points, is_decided) = (all.iter().map(|&(_, point)| point).collect(), !ranking.ranked.is_empty());
+            Standing { points, winners: if is_decided { all.len().min(1 + tied.len()) } else { 1 }, is_decided }
+        })
     }
 
     /// Returns the best settings, and those that tie with them or may do so.

@@ -39,10 +39,10 @@ pub(crate) struct Curves<'a> {
 }
 
 /// The cells of curves that compare with each other.
-pub(super) struct CurveCells<'a> {
+pub(crate) struct CurveCells<'a> {
     /// The highest rate at which each curve meets the SLO, if there is one.
     pub(super) within_slo: Option<Cells<'a>>,
-    pub(super) max_throughput: Cells<'a>,
+    pub(crate) max_throughput: Cells<'a>,
     /// The metrics of the question at one rate, if the run has chosen the rates of several curves.
     pub(super) at_equal_load: Vec<Cells<'a>>,
     /// The same at the lowest rate that all of them have.
@@ -96,7 +96,7 @@ impl<'a> Curves<'a> {
     }
 
     /// Returns the cells of all curves. Measured and simulated curves do not compare, and have their own.
-    pub(super) fn cells(&self, group: &'a Group, question: &Question, limits: Option<&Limits>) -> Vec<CurveCells<'a>> {
+    pub(crate) fn cells(&self, group: &'a Group, question: &Question, limits: Option<&Limits>) -> Vec<CurveCells<'a>> {
         let worlds = grouped(&self.all, |curve| curve.lightest().is_simulated());
         let of_world = |(is_simulated, curves): &(bool, Vec<&Curve<'a>>)| {
             let world = match is_simulated {

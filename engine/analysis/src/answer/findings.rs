@@ -146,8 +146,6 @@ pub(super) struct Slo {
     /// The points that meet it, if only some do.
     pub(super) met_at: Option<Scope>,
     pub(super) curves: Vec<SloRate>,
-    /// Empty, because a condition that only luck has met is missed. Scripts read the field.
-    pub(super) lucky: [(); 0],
     #[serde(flatten, serialize_with = "fields_of")]
     pub(super) remarks: Vec<Remark>,
 }
@@ -201,7 +199,7 @@ pub(super) struct Measurement {
     pub(super) value: f64,
 }
 
-#[derive(Debug, Serialize)]
+#[derive(Debug, Default, Serialize)]
 pub(super) struct Miss {
     /// `None` for a curve that sustains no rate.
     pub(super) metric: Option<MetricName>,
@@ -453,19 +451,14 @@ impl RuledOut {
     }
 }
 
-/// The effects of an axis, or of axes that the question combines.
+/// The effect of an axis, or of axes that the question combines.
 #[derive(Debug, Serialize)]
 pub(super) struct Axis {
     pub(super) axes: Vec<String>,
     /// True if the question compares it.
     pub(super) is_asked: bool,
     /// The largest effect on the metric that ranks the settings.
-    pub(super) largest: Option<Span>,
-    /// If that is no effect: the first effect on another metric, and the largest on the same metric with other settings. Otherwise
-    /// the effect on a cost that the axis saves.
-    pub(super) elsewhere: Vec<Span>,
-    /// An effect for each metric, the main one first.
-    pub(super) effects: Vec<Effect>,
+    pub(super) largest: Span,
 }
 
 /// The worst value of an axis over its best, in one setting of all other axes.
@@ -497,44 +490,6 @@ impl Span {
     pub(super) fn has_effect(&self) -> bool {
         !self.failing.is_empty() || !self.missing_slo.is_empty() || self.verdict.is_some_and(Relation::differs)
     }
-}
-
-/// The effect of an axis on one metric. Its scopes are settings of all other axes.
-#[derive(Debug, Serialize)]
-pub(super) struct Effect {
-    pub(super) metric: MetricName,
-    pub(super) part: String,
-    /// For named candidates, the best. There are several entries if that depends on other axes.
-    pub(super) best: Vec<Leader>,
-    /// Each candidate over the best; of amounts, a larger one over a smaller.
-    pub(super) comparisons: Vec<Comparison>,
-}
-
-#[derive(Debug, Serialize)]
-pub(super) struct Leader {
-    pub(super) name: String,
-    /// The candidates that equal it throughout the scope, and the share within which they do.
-    pub(super) tied: Vec<String>,
-    pub(super) within: f64,
-    pub(super) scope: Scope,
-}
-
-/// One value of an axis over another, in all settings that have the same verdict.
-#[derive(Debug, Serialize)]
-pub(super) struct Comparison {
-    pub(super) name: String,
-    pub(super) over: String,
-    pub(super) verdict: Relation,
-    pub(super) scope: Scope,
-    /// The lowest and the highest ratio; `None` if a value is zero, or a lower bound.
-    pub(super) ratios: Option<[f64; 2]>,
-    /// The range that includes the intervals of all these ratios; `None` if one has none.
-    pub(super) interval: Option<[f64; 2]>,
-    /// For the verdict `same`, the share within which the values are.
-    pub(super) within: f64,
-    /// The setting with the largest difference, and the values of `over` and `name` there.
-    pub(super) largest_at: Place,
-    pub(super) values: [Value; 2],
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]

@@ -8,6 +8,7 @@ use quorumbench_harness::family;
 use super::cells::{DOWNTIME, Layout};
 use super::problems;
 use crate::limits::{Limits, is_latency_of_saturation};
+use crate::lists::grouped;
 use crate::points::Point;
 
 /// Warnings that the usual metrics do not show, each with the metric that does.
@@ -19,25 +20,28 @@ const MEASURES: [(&str, &str); 4] = [
 ];
 /// Axes, each with a metric that it affects more than the usual ones. A closed loop asks for throughput instead.
 #[rustfmt::skip]
-const OF_AXES: [(&str, &str); 5] = [
+const OF_AXES: [(&str, &str); 7] = [
     ("mode", "read-p50"), ("mode", "read-p99"), ("client_timeout", "errors"),
-    ("period", "all-know-time"), ("period", "messages-per-second"),
+    ("period", "all-know-time"), ("period", "messages-per-second"), ("nodes", "rounds"), ("nodes", "time"),
 ];
 /// Metrics that fill the places which the main ones leave.
 const FURTHER: [&str; 2] = ["stream-bytes-per-second", "settled"];
-/// Axes, each with a cost that it saves at the price of a main metric.
-const OF_COSTS: [(&str, &str); 1] = [("linger", "cpu")];
+/// The costs of commands. The first that a run has counts.
+const COSTS: [&str; 2] = ["stream-bytes-per-second", "cpu"];
+/// The cost of a short interval of gossip, which decides among settings with the same bandwidth.
+pub(super) const WAKE_UPS: &str = "rounds-per-second";
 
 impl Layout<'_> {
     /// Returns the metrics of the question that some point has, or else those of the SLO and the family's main ones that are not all
     /// zero.
     ///
-    /// Without a question, the first three of these are taken, and then the fractions of the SLO:
+    /// Without a question, the first three of these are taken, and then those costs, the fractions of the SLO, and the recovery from a burst:
     ///
     /// 1. `elections`, if the election timeout varies and there is no fault.
     /// 2. The metrics that measure a problem of the run, from `MEASURES`.
-    /// 3. The times and rates of the SLO.
-    /// 4. Except in a closed loop, the metrics that a varying axis affects, from `OF_AXES`.
+    /// 3. The times and rates of the SLO, and the [costs](Self::costs) that it leaves.
+    /// 4. Except in a closed loop, the metrics that a varying axis affects, from `OF_AXES`. The size counts only if
+    ///    there are no settings to rank.
     /// 5. The family's main metrics. p99 replaces downtime if faults only slow a replica down, and the mean replaces a
     ///    p50 that falls between the latencies of two regions.
     /// 6. `cpu`, if `batch.linger` varies.
@@ -49,11 +53,10 @@ impl Layout<'_> {
             };
             points.iter().any(has)
         };
-        let mut asked = Vec::new();
-        for metric in question.metrics.iter().map(|&metric| self.comparable(metric, &points)).filter(has) {
-            if !asked.contains(&metric) {
-                asked.push(metric);
-            }
+        let mut asked = unique(question.metrics.iter().map(|&metric| self.comparable(metric, &points)).filter(has));
+        let costs = self.costs(limits);
+        if let Some(index) = asked.iter().position(|metric| costs.first() == Some(metric)) {
+            asked.splice(index + 1..index + 1, costs[1..].iter().copied().filter(|it| !question.metrics.contains(it)));
         }
         if !asked.is_empty() {
             return asked;
@@ -82,31 +85,28 @@ impl Layout<'_> {
         let varies = |axis: &str| self.axes.iter().any(|it| it.name == axis && it.varies(&points));
         let of_axes = OF_AXES
             .into_iter()
-            .filter(|(axis, _)| varies(axis) && !points[0].is_closed())
+            .filter(|(axis, _)| {
+                varies(axis) && !points[0].is_closed() && (*axis != "nodes" || self.settings().is_empty())
+            })
             .map(|(_, name)| Metric::known(name));
-        let mut metrics: Vec<Metric> = Vec::new();
         // Without a fault, an election timeout is judged by its elections, also if there are none.
-        if varies("election_timeout") && points.iter().flat_map(|it| &it.results).all(|it| it.faults.is_empty()) {
-            metrics.extend([Metric::known("elections")].into_iter().filter(has));
-        }
+        let is_calm = points.iter().flat_map(|it| &it.results).all(|it| it.faults.is_empty());
+        let elections = (varies("election_timeout") && is_calm).then(|| Metric::known("elections"));
         // A count of violations that an SLO limits is nothing to rank by.
         let limited = limits.into_iter().flat_map(Limits::metrics).filter(|metric| metric.combine != Combine::Sum);
-        for metric in of_warnings
+        let usual = of_warnings
             .chain(limited.filter(|&metric| self.family.has(metric) && !metric.is_share()))
+            .chain(costs.iter().copied())
             .chain(of_axes)
             .chain(of_faults)
             .chain([Metric::known("small-stale")].into_iter().filter(|&metric| self.family.has(metric)))
             .chain(own)
             .chain(others.into_iter().map(|metric| self.in_time(metric)))
             .chain(FURTHER.map(Metric::known))
-            .chain(OF_COSTS.into_iter().filter(|(axis, _)| varies(axis)).map(|(_, name)| Metric::known(name)))
+            .chain(varies("linger").then(|| Metric::known("cpu")))
             .filter(tells)
-            .map(|metric| self.comparable(metric, &points))
-        {
-            if !metrics.contains(&metric) {
-                metrics.push(metric);
-            }
-        }
+            .map(|metric| self.comparable(metric, &points));
+        let mut metrics = unique(elections.into_iter().filter(has).chain(usual));
         // Faults and shedding show in the tail, and hardly in the median.
         let [median, tail] = ["p50", "p99"].map(|name| metrics.iter().position(|metric| metric.name == name));
         if let Some((median @ 1.., tail @ MAX_METRICS..)) = median.zip(tail) {
@@ -115,17 +115,25 @@ impl Layout<'_> {
         metrics.truncate(MAX_METRICS);
         // A share that the SLO limits is seldom one to rank by, so it comes last.
         let shares = limits.into_iter().flat_map(Limits::metrics).filter(|it| it.is_share() && has(it));
-        for share in shares {
-            if !metrics.contains(&share) {
-                metrics.push(share);
-            }
-        }
-        metrics
+        let recovery = Some(Metric::known("p99-back")).filter(|it| points.iter().any(|it| has_burst(it)) && tells(it));
+        unique(metrics.into_iter().chain(costs).chain(recovery).chain(shares))
     }
 
-    /// Returns true for a cost that the compared axis is there to save.
-    pub(super) fn saves(&self, metric: Metric) -> bool {
-        self.compared.iter().any(|axis| OF_COSTS.contains(&(axis.name.as_str(), metric.name)))
+    /// Returns the costs by which settings are ranked once they meet an SLO on speed, or on the nodes that gossip reaches. A closed loop
+    /// and a curve ask for throughput instead.
+    pub(super) fn costs(&self, limits: Option<&Limits>) -> Vec<Metric> {
+        let (points, trade_off) = (self.points(), self.family.trade_off.as_ref());
+        let mut limited = limits.into_iter().flat_map(Limits::metrics);
+        let is_settled = limited.any(|metric| metric.is_speed() || trade_off.is_some() && metric.is_share());
+        if !is_settled || self.settings().is_empty() || points[0].is_closed() || points[0].is_searched {
+            return Vec::new();
+        }
+        let has = |metric: &Metric| points.iter().any(|point| point.value(*metric) > Some(0.0));
+        let merges = has(&Metric::known("staleness")).then_some("wire-bytes");
+        let all = trade_off.map(|it| it.cost).into_iter().chain(merges).chain(COSTS).chain([self.family.goal]);
+        let cost = all.map(Metric::known).find(|metric| !metric.more_is_better && has(metric));
+        let has_intervals = self.settings().iter().any(|axis| axis.name == "interval");
+        cost.into_iter().chain(Some(Metric::known(WAKE_UPS)).filter(|metric| has_intervals && has(metric))).collect()
     }
 
     /// Returns a metric, or its time if it counts periods.
@@ -157,6 +165,14 @@ impl Layout<'_> {
             _ => metric,
         }
     }
+}
+
+fn unique(metrics: impl Iterator<Item = Metric>) -> Vec<Metric> {
+    grouped(metrics, |metric| metric.name).into_iter().map(|(_, alike)| alike[0]).collect()
+}
+
+fn has_burst(point: &Point) -> bool {
+    point.results.iter().flat_map(|result| &result.faults).any(|fault| fault.kind == "load" && fault.until_ns.is_some())
 }
 
 /// Returns true if a point has faults, which only slow replicas down and depose no leader.

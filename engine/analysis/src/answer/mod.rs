@@ -9,7 +9,7 @@ use quorumbench_config::spec::{Question, Spec};
 use quorumbench_harness::results::{StoredRun, replace_record};
 use serde_json::{Value as Json, json};
 
-use super::curves::{Curve, provoked_overloads};
+use super::curves::provoked_overloads;
 use super::limits::{Limits, is_latency_of_saturation};
 use super::lines::{Line, as_texts};
 use super::lists::grouped;
@@ -39,19 +39,22 @@ mod remarks;
 mod sacrifices;
 mod slo;
 mod steps;
+mod summary;
 mod values;
 mod verdict;
 mod wording;
 
-pub(super) use cells::Cells;
-use cells::{Cell, Layout};
+use cells::Cell;
+pub(super) use cells::{Cells, Layout};
 use comparisons::{Compared, Study, deciding};
 use contest::Contest;
 pub(super) use curves::Curves;
 use disturbances::WorstRepetition;
 use drill::Drill;
 use findings::{Best, Findings, MetricName, ObstacleKind};
+pub(super) use slo::closest_step;
 use steps::RollingRestart;
+pub(super) use summary::Focus;
 pub use wording::capitalized;
 pub(super) use wording::spread;
 
@@ -70,6 +73,9 @@ pub struct Answer {
     pub curves: Vec<Json>,
     pub comparisons: Vec<Json>,
     pub slo: Option<Json>,
+    /// The table and the chart with which a report opens.
+    pub(crate) candidates: Option<Line>,
+    pub(crate) focus: Option<Focus>,
 }
 
 impl Answer {
@@ -99,6 +105,8 @@ impl Answer {
         let slo = limits.map(|limits| slo::judge(limits, &groups));
         let slo_document = limits.zip(slo.as_ref()).map(|(limits, slo)| slo::document(limits, slo, &groups));
         let (mut best, mut what_matters) = (Vec::<Best>::new(), Vec::new());
+        let (mut candidates, mut focus) = (None, None);
+        let too_busy = basis::too_busy(&groups, &compared);
         for study in compared.studies.iter().filter(|_| !lacks_rates) {
             let is_at_equal_load = !study.at_light_load.is_empty();
             let contest = Contest::of(study.asked(), study.deciding).filter(|_| study.is_main || is_at_equal_load);
@@ -109,11 +117,15 @@ impl Answer {
             let confirms = |own: &Best, other: &Best| own.has_leaders(&other.leaders());
             found.retain(|own| study.is_main || !best.iter().any(|other| confirms(own, other)));
             let at_light_load = if is_at_equal_load { winners_at_light_load(study, &found) } else { Vec::new() };
-            what_matters.extend(effects::of(
-                study,
-                &contest.as_ref().map(Contest::winners).unwrap_or_default(),
-                &found,
-            ));
+            let standings = contest.as_ref().map(Contest::standings).unwrap_or_default();
+            if study.is_main {
+                let metric = effects::missed_by_all(study, &found).unwrap_or(study.deciding);
+                what_matters.extend(effects::of(study, metric, &standings));
+            }
+            if study.is_main && focus.is_none() && too_busy.is_none() {
+                candidates = contest.as_ref().map(|contest| summary::candidates(contest, &standings, limits));
+                focus = summary::focus(study, &standings, limits);
+            }
             best.extend(found.into_iter().chain(at_light_load));
         }
         let mut comparisons = if lacks_rates { Vec::new() } else { compared.documents() };
@@ -121,7 +133,7 @@ impl Answer {
         let mut findings = Findings {
             verdict: verdict::of(run, &groups, slo.as_ref(), excused),
             unfinished: problems::unfinished(run),
-            too_busy: basis::too_busy(&groups, &compared),
+            too_busy,
             is_of_program: run.manifest.get("program").is_some(),
             is_verified: groups.iter().flat_map(Group::results).all(|result| result.checked && result.is_verified())
                 && groups.iter().any(|group| group.results().next().is_some()),
@@ -154,6 +166,8 @@ impl Answer {
             curves: compared.curves.iter().flat_map(Curves::documents).collect(),
             comparisons,
             slo: slo_document,
+            candidates,
+            focus,
         })
     }
 
@@ -275,23 +289,9 @@ fn show_the_best(metrics: &mut [Cells<'_>], question: &Question, limits: Option<
         return;
     }
     let contest = Contest::of(metrics, deciding(metrics, question, limits));
-    if let Some(best) = contest.and_then(|contest| Some(contest.winners().last()?.id())) {
-        metrics.iter_mut().for_each(|cells| cells.show(best));
+    if let Some(standings) = contest.as_ref().map(Contest::standings) {
+        metrics.iter_mut().for_each(|cells| cells.show(&standings));
     }
-}
-
-/// Returns the cells that a report draws as bars. A searched curve has its max throughput in place of its single rates.
-pub(super) fn charted<'a>(groups: &'a [Group], question: &Question, mut parts: Vec<Vec<Cells<'a>>>) -> Vec<Cells<'a>> {
-    parts.retain(|part| !part[0].is_searched());
-    let mut charted = Vec::new();
-    for group in groups {
-        let curves = Curves::of(group, question);
-        if curves.all.iter().any(Curve::is_searched) {
-            charted.extend(curves.cells(group, question, None).into_iter().map(|cells| cells.max_throughput));
-        }
-    }
-    charted.extend(parts.into_iter().flatten());
-    charted
 }
 
 /// Returns the cells of a metric as JSON, each point once.

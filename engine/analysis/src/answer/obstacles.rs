@@ -65,9 +65,9 @@ fn with_miss(flaw: &Obstacle, point: &Point, limits: &Limits) -> Obstacle {
 
 /// Returns a violation that no condition of the SLO allows.
 pub(super) fn violation(point: &Point, limits: Option<&Limits>) -> Option<Obstacle> {
-    let limited: Vec<&str> = limits.into_iter().flat_map(Limits::metrics).map(|metric| metric.name).collect();
-    let violations = warning_kinds().filter(|kind| kind.breaks_safety);
-    let mut forbidden = violations.filter(|kind| !kind.measured_by.iter().any(|name| limited.contains(name)));
+    let limited = || limits.into_iter().flat_map(Limits::metrics);
+    let mut forbidden =
+        warning_kinds().filter(|kind| kind.breaks_safety && !limited().any(|it| kind.is_measured_by(it)));
     let kind = forbidden.find(|kind| problems::has(point, kind.code))?;
     let mark = if kind.mark.is_empty() { "not linearizable" } else { kind.mark };
     let distance = kind.counted(&point.lines).map_or(0.0, |found| found.weight());

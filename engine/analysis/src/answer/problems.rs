@@ -32,7 +32,7 @@ pub(super) fn of(group: &Group, curves: &[Curve<'_>], limits: Option<&Limits>) -
             kind: kind.code,
             is_grave: kind.breaks_safety || GRAVE_EVERYWHERE.contains(&kind.code) && cases.len() == group.points.len(),
             is_of_baselines: has_candidates && cases.iter().all(|(point, _)| point.baseline_axis().is_some()),
-            is_limited: limits.into_iter().flat_map(Limits::metrics).any(|it| kind.measured_by.contains(&it.name)),
+            is_limited: limits.into_iter().flat_map(Limits::metrics).any(|it| kind.is_measured_by(it)),
             is_count: kind.measured_by.iter().any(|name| Metric::known(name).is_count()),
             description: format!("{head}{}", worst.text),
             size: worst.size,

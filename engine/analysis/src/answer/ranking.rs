@@ -77,8 +77,8 @@ impl<'a> Ranking<'a> {
         candidates.shared_sort_by_cached_key(|cell| sort_key(&cell.point.at));
         candidates.shared_sort_by(|a, b| cost(cells.metric, a.size()).total_cmp(&cost(cells.metric, b.size())));
         let (mut ranked, mut ruled_out) = (Vec::new(), Vec::new());
-        let obstacles: Vec<Option<Obstacle>> =
-            candidates.iter().map(|cell| obstacle_among(cell, &candidates)).collect();
+        let are_given = cells.layout.compared.iter().all(|axis| axis.is_condition);
+        let obstacles: Vec<_> = candidates.iter().map(|cell| obstacle_among(cell, &candidates, are_given)).collect();
         let has_sound = obstacles.iter().any(|obstacle| obstacle.is_none_or(|it| it.kind < ObstacleKind::Failure));
         for (&cell, obstacle) in candidates.iter().zip(obstacles) {
             match obstacle.filter(|obstacle| rules_out(cell, obstacle, has_sound)) {
@@ -222,8 +222,10 @@ fn is_backoff(cell: &Cell<'_>, metric: Metric) -> bool {
 /// - it was down on the small side of a network partition, and another was not;
 /// - it lost a healthy leader in any repetition, and a longer election timeout lost none;
 /// - it has a failing or doubtful warning, errors or missed nodes, and another candidate that carries the load has less
-///   than half as much.
-fn obstacle_among(cell: &Cell<'_>, candidates: &[&Cell<'_>]) -> Option<Obstacle> {
+///   than half as much. If the candidates are conditions such as sizes, their trials must also be enough to show that.
+fn obstacle_among(cell: &Cell<'_>, candidates: &[&Cell<'_>], are_given: bool) -> Option<Obstacle> {
+    let residue = cell.point.value(Metric::known("residue")).filter(|&residue| are_given && residue > 0.0);
+    let has_few_misses = |it: &Cell<'_>| residue.zip(it.point.node_trials()).is_some_and(|(a, b)| a * b < MIN_MISSES);
     let is_cut_off = |cell: &&Cell<'_>| cell.extent == Some(Extent::LargeSide);
     let is_shared = |obstacle: &Obstacle| {
         let is_same = |kind: &WarningKind| kind.mark == obstacle.doubt;
@@ -231,6 +233,8 @@ fn obstacle_among(cell: &Cell<'_>, candidates: &[&Cell<'_>]) -> Option<Obstacle>
         let mut peers = candidates.to_vec();
         peers.retain(|candidate| {
             candidate.obstacle.is_none_or(|it| it.is_void_if_shared || it.kind < ObstacleKind::Failure)
+                && !has_few_misses(cell)
+                && !has_few_misses(candidate)
         });
         if obstacle.kind == ObstacleKind::Doubt {
             peers.iter().all(|peer| peer.doubts.iter().any(|doubt| is_same(doubt.kind)))
@@ -263,6 +267,8 @@ fn is_doubtful(kind: &WarningKind) -> bool {
 
 /// The repetitions from which the random election timeouts have covered their range.
 pub(super) const MANY_ELECTIONS: usize = 10;
+/// The expected number of missed nodes from which half as many are no chance.
+const MIN_MISSES: f64 = 25.0;
 /// The largest factor that fewer lucky timeouts may explain, although the repetitions agree.
 const MAX_LUCK: f64 = 1.15;
 /// The largest difference between shares, such as availabilities, that are equally near.

@@ -4,6 +4,7 @@ use quorumbench_config::spec::ProtocolName;
 use quorumbench_config::spec::metrics::Metric;
 
 use super::problems;
+use crate::lists::grouped;
 use crate::points::{Point, amount};
 
 /// Returns the guarantee that a point's value on an axis gives up.
@@ -23,6 +24,7 @@ pub(super) fn sacrifice(axis: &str, point: &Point) -> Option<&'static str> {
             let residue = point.value(Metric::known("stream-residue"))?;
             RESIDUES.iter().find(|&&(share, _)| residue > share).map(|&(_, text)| text)
         }
+        "regions" => needs_one_region(point)?.then_some("the loss of one region can stop the cluster"),
         _ => sacrifice_of_quorum(axis, point),
     })
 }
@@ -43,6 +45,14 @@ pub(super) fn with_graver(consequence: &'static str) -> Vec<&'static str> {
     }
     let Some(index) = SACRIFICES.iter().position(|row| row.2 == consequence) else { return vec![consequence] };
     SACRIFICES[..=index].iter().filter(|row| row.0 == SACRIFICES[index].0).map(|row| row.2).collect()
+}
+
+/// Returns true if the voters outside some region are no majority. Replicas take the listed regions in turn, and learners are the last.
+fn needs_one_region(point: &Point) -> Option<bool> {
+    let voters =
+        point.axis("replicas").parse::<usize>().ok()?.checked_sub(point.axis("observers").parse().unwrap_or(0))?;
+    let regions = grouped(point.axis("regions").split('+').cycle().take(voters), |&region| region);
+    Some(regions.iter().any(|(_, own)| 2 * own.len() >= voters))
 }
 
 fn sacrifice_of_quorum(axis: &str, point: &Point) -> Option<&'static str> {

@@ -41,7 +41,7 @@ pub(super) fn judge(limits: &Limits, groups: &[Group]) -> Slo {
     });
     let is_met = misses.is_empty() || met_at.is_some();
     let remarks = remarks::on_slo(&Compliance { limits, groups, is_met });
-    Slo { conditions: limits.text().into(), misses, met_at, curves: rates, lucky: [], remarks }
+    Slo { conditions: limits.text().into(), misses, met_at, curves: rates, remarks }
 }
 
 impl Slo {
@@ -80,18 +80,7 @@ fn quoted_misses(limits: &Limits, limit: &Limit, group: &Group) -> Vec<Miss> {
     let (metric, axes) = (Some(MetricName(limit.metric)), group.axes_but(&[WORLD]));
     let mut judged: Vec<&Point> = contenders(&group.points, |point| point);
     if judged.is_empty() {
-        let (cause, at, scope) = (Cause::NotMeasured, Place::default(), Some(Scope::of(&[], &[], &axes)));
-        let (is_lower_bound, is_without_fault, p99_before_fault_ns) = Default::default();
-        return vec![Miss {
-            metric,
-            cause,
-            is_lower_bound,
-            is_without_fault,
-            p99_before_fault_ns,
-            at,
-            repetitions: 0,
-            scope,
-        }];
+        return vec![Miss { metric, scope: Some(Scope::of(&[], &[], &axes)), ..Miss::default() }];
     }
     judged.retain(|point| !point.is_searched);
     let all: Vec<_> = judged.iter().map(|point| &point.at).collect();
@@ -150,7 +139,7 @@ fn highest_rate(limits: &Limits, group: &Group, curve: &Curve<'_>) -> SloRate {
 
 /// Returns the step at which a curve comes closest to an SLO that it misses. That is the lightest one at which no limit is missed
 /// for a lack of load, or else the highest sustained one.
-pub(super) fn closest_step<'c, 'a>(limits: &Limits, curve: &'c Curve<'a>) -> &'c Step<'a> {
+pub(crate) fn closest_step<'c, 'a>(limits: &Limits, curve: &'c Curve<'a>) -> &'c Step<'a> {
     let closest = curve.steps.iter().find(|step| step.holds() && !needs_more_load(limits, step));
     closest.or(curve.highest_sustained()).unwrap_or(&curve.steps[0])
 }
@@ -165,10 +154,9 @@ fn closest_miss(limits: &Limits, group: &Group, curve: &Curve<'_>) -> Miss {
         cause: cause.unwrap_or(Cause::Overloaded),
         is_lower_bound: metric.is_some_and(|metric| step.point().is_cut_short(metric)),
         is_without_fault: metric.is_some_and(|metric| step.point().is_worst_without_fault(metric)),
-        p99_before_fault_ns: None,
         at: Place::of(&step.point().at, &group.axes_but(&[WORLD])),
         repetitions: step.point().lines.len(),
-        scope: None,
+        ..Miss::default()
     }
 }
 

@@ -18,6 +18,7 @@ use super::words::{HEADINGS, axes, by_importance, cells_of, commits, needs, rati
 use super::{CHANGED_DEFAULT, Comparison, ComparisonRow, ComparisonVerdict, Design};
 use crate::lists::{grouped, listed};
 use crate::runs;
+use crate::thresholds::Threshold;
 use crate::verdict::{FailOn, Verdict};
 use quorumbench_config::spec::metrics::Metric;
 
@@ -44,9 +45,10 @@ pub struct CompareArgs {
     /// the config's question, and any counts of errors, losses or violations that a run has]
     #[arg(long = "metric", value_name = "METRIC", value_parser = metric)]
     metrics: Vec<Metric>,
-    /// Tolerated change: a smaller one counts as neither better nor worse [default: 5%, and 1% for instructions]
-    #[arg(long, value_name = "PERCENT", value_parser = percent)]
-    threshold: Option<f64>,
+    /// Tolerated change: a smaller one counts as neither better nor worse. Give it again for a metric, a benchmark or a
+    /// setting, as in p99=20% or replicas=5,p99=30% [default: 5%, and 1% for instructions]
+    #[arg(long, value_name = "[WHAT=]PERCENT", value_parser = Threshold::parse)]
+    threshold: Vec<Threshold>,
     /// Prints one JSON document instead of the table
     #[arg(long, conflicts_with = "markdown")]
     json: bool,
@@ -113,8 +115,14 @@ impl CompareArgs {
             (_, Some(_), None) => AcrossSettings::Related,
             _ => AcrossSettings::None,
         };
-        let Self { threshold, across_hosts, partial, .. } = *self;
-        let request = Request { metrics: self.metrics.clone(), threshold, across_hosts, partial, across_settings };
+        let Self { across_hosts, partial, .. } = *self;
+        let request = Request {
+            metrics: self.metrics.clone(),
+            thresholds: self.threshold.clone(),
+            across_hosts,
+            partial,
+            across_settings,
+        };
         let format = match (self.json, self.markdown) {
             (true, _) => json_text,
             (_, true) => markdown,
@@ -273,25 +281,4 @@ fn json_text(
 /// Parses the name of a figure.
 pub fn metric(name: &str) -> Result<Metric, String> {
     Metric::named(name).ok_or_else(|| metric_help(name))
-}
-
-/// Parses a percentage: `5%` is 0.05.
-pub fn percent(text: &str) -> Result<f64, String> {
-    let number = text.strip_suffix('%').and_then(|number| number.trim().parse::<f64>().ok());
-    let percent = number.filter(|percent| (0.0..1000.0).contains(percent));
-    percent.map(|percent| percent / 100.0).ok_or_else(|| "must be a percentage below 1000%, such as 5%".into())
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn shares_need_their_sign() {
-        assert_eq!(percent("5%"), Ok(0.05));
-        assert_eq!(percent("0.5 %"), Ok(0.005));
-        for wrong in ["5", "-1%", "x%", "NaN%", "%"] {
-            assert!(percent(wrong).is_err(), "{wrong}");
-        }
-    }
 }

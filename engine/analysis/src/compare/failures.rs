@@ -44,11 +44,12 @@ pub(super) fn row(
         return None;
     }
     let repetitions = [base.len(), new.len() + lost];
-    let mut judged = judge(design, &[(share_metric(), &base, &new)], terms.threshold)[0];
+    let threshold = terms.threshold(new_run, pair.point, share_metric());
+    let mut judged = judge(design, &[(share_metric(), &base, &new)], threshold)[0];
     judged.base = base.iter().sum::<f64>() / repetitions[0] as f64;
     judged.new = (new.iter().sum::<f64>() + lost as f64) / repetitions[1] as f64;
     judged.ratio = ratio(judged.base, judged.new);
-    let tolerated = base.iter().copied().fold(0.0, f64::max) * (1.0 + terms.threshold);
+    let tolerated = base.iter().copied().fold(0.0, f64::max) * (1.0 + threshold);
     judged.detectable = judged.detectable.min(ratio(judged.base, tolerated) - 1.0);
     if lost > 0 || judged.new > tolerated {
         judged.verdict = ComparisonVerdict::Worse;

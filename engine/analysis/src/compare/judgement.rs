@@ -7,9 +7,10 @@ use quorumbench_config::spec::metrics::Combine;
 use quorumbench_harness::results::{Coordinates, StoredRun, WORLD};
 
 use super::settings::{Difference, differences, set_aside};
-use super::{COUNTED_THRESHOLD, Comparison, Incomparable, THRESHOLD, Terms, gate};
+use super::{Comparison, Incomparable, Terms, gate};
 use crate::ratios::precision_of;
 use crate::subjects::{self, ProgramNames};
+use crate::thresholds::Threshold;
 use crate::verdict::Verdict;
 use quorumbench_config::spec::metrics::Metric;
 
@@ -18,7 +19,7 @@ use quorumbench_config::spec::metrics::Metric;
 pub struct Request {
     /// Empty for the usual metrics.
     pub metrics: Vec<Metric>,
-    pub threshold: Option<f64>,
+    pub thresholds: Vec<Threshold>,
     pub across_hosts: bool,
     pub partial: bool,
     pub across_settings: AcrossSettings,
@@ -65,8 +66,13 @@ impl Request {
         if metrics.is_empty() {
             metrics = usual_metrics(&given, !differences.is_empty());
         }
-        let threshold = self.threshold.unwrap_or(THRESHOLD);
-        let terms = Terms { metrics, threshold, across_hosts: self.across_hosts, partial: self.partial };
+        Threshold::check(&self.thresholds, &given, &metrics)?;
+        let terms = Terms {
+            metrics,
+            thresholds: self.thresholds.clone(),
+            across_hosts: self.across_hosts,
+            partial: self.partial,
+        };
         let mut matched = given.clone();
         let apart = set_aside(&mut matched);
         let is_allowed = match self.across_settings {
@@ -77,7 +83,7 @@ impl Request {
         let [base, new] = if is_allowed { &matched } else { &given };
         // Choices of the same build differ only because of the settings.
         let is_one_program = !differences.is_empty() && base.manifest["host"]["build"] == new.manifest["host"]["build"];
-        match Comparison::under(base, new, &terms, self.threshold.unwrap_or(COUNTED_THRESHOLD), is_one_program) {
+        match Comparison::under(base, new, &terms, is_one_program) {
             Ok(comparison) => Ok(Judgement {
                 verdict: gate::verdict(&comparison, &given, self.partial),
                 comparison,

@@ -37,6 +37,7 @@ use crate::defaults::Defaults;
 use crate::lists::{bounds, listed};
 use crate::max_throughput_of_runs::{HIGHEST_RATE, MaxThroughputs};
 use crate::points::amount;
+use crate::thresholds::Threshold;
 
 pub mod cli;
 mod curves;
@@ -155,12 +156,19 @@ const LOWER_BOUNDS: [&str; 2] = ["lower_bound_in_base", "lower_bound_in_new"];
 pub struct Terms {
     /// Metrics to compare.
     pub metrics: Vec<Metric>,
-    /// Largest deviation of a ratio from 1 that does not matter: 0.05 for 5 %.
-    pub threshold: f64,
+    /// The largest deviations of a ratio from 1 that do not matter, where those are not the default.
+    pub thresholds: Vec<Threshold>,
     /// True to compare runs of different machines or builds.
     pub across_hosts: bool,
     /// True to accept a new run that lacks points or metrics of the base.
     pub partial: bool,
+}
+
+impl Terms {
+    fn threshold(&self, run: &StoredRun, point: &Coordinates, metric: Metric) -> f64 {
+        let usual = if metric.is_counted() { COUNTED_THRESHOLD } else { THRESHOLD };
+        Threshold::of(&self.thresholds, run.name(), point, metric).unwrap_or(usual)
+    }
 }
 
 impl Comparison {
@@ -169,20 +177,13 @@ impl Comparison {
     /// # Errors
     /// `Incomparable` if the runs do not compare on these terms.
     pub fn of(base: &StoredRun, new: &StoredRun, terms: &Terms) -> Result<Self, Incomparable> {
-        let mut comparison = Self::under(base, new, terms, terms.threshold.min(COUNTED_THRESHOLD), false)?;
+        let mut comparison = Self::under(base, new, terms, false)?;
         comparison.notes.splice(0..0, settings::differences([base, new]).iter().map(Difference::note));
         Ok(comparison)
     }
 
-    /// Compares as [`of`](Self::of) does, with this threshold for counts of instructions. If `is_one_program`, no
-    /// default can have changed.
-    fn under(
-        base: &StoredRun,
-        new: &StoredRun,
-        terms: &Terms,
-        counted_threshold: f64,
-        is_one_program: bool,
-    ) -> Result<Self, Incomparable> {
+    /// Compares as [`of`](Self::of) does. If `is_one_program`, no default can have changed.
+    fn under(base: &StoredRun, new: &StoredRun, terms: &Terms, is_one_program: bool) -> Result<Self, Incomparable> {
         let metrics = &terms.metrics;
         let mut notes = circumstances(base, new);
         notes.extend(check_origins(base, new, terms)?);
@@ -211,7 +212,7 @@ impl Comparison {
         let matched = Matched { base, new, terms, design, shown, curves: &curves, pairs: &pairs, samples };
         notes.extend(matched.check_overlap(&axes)?);
 
-        let (mut rows, note_on_disturbances) = matched.rows(counted_threshold);
+        let (mut rows, note_on_disturbances) = matched.rows();
         if !is_one_program {
             notes.extend(doubt_by_defaults(&mut rows, &matched.samples, &defaults, [base, new]));
         }
@@ -283,15 +284,15 @@ impl Matched<'_> {
     }
 
     /// Returns a row for each sample, and a note if some changed more than a disturbance of the machine explains.
-    fn rows(&self, counted_threshold: f64) -> (Vec<ComparisonRow>, Option<String>) {
+    fn rows(&self) -> (Vec<ComparisonRow>, Option<String>) {
         let on_virtual_machine = |run: &StoredRun| run.manifest.pointer("/host/virtual_machine") == Some(&true.into());
         let drifts = self.design == Design::Samples && [self.base, self.new].into_iter().any(on_virtual_machine);
         let mut rows = Vec::new();
         let mut beyond_doubt = 0;
-        for (sample, mut judged) in self.samples.iter().zip(self.judgements(counted_threshold)) {
+        for (sample, mut judged) in self.samples.iter().zip(self.judgements()) {
             let found = sample.disturbances(&judged, self.design, drifts);
             let was_disturbed = found.iter().any(|each| each.kind != DisturbanceKind::Drift);
-            let disturbances = disturbance::doubts(found, sample.metric, &mut judged, self.terms.threshold);
+            let disturbances = disturbance::doubts(found, sample.metric, &mut judged, self.threshold(sample));
             beyond_doubt += usize::from(was_disturbed && disturbances.is_empty());
             rows.push(self.row(sample, judged, disturbances));
         }
@@ -301,16 +302,25 @@ impl Matched<'_> {
         (rows, (beyond_doubt > 0).then_some(note))
     }
 
-    /// Judges each sample. Counts and measurements have their own thresholds, and their tests are corrected separately.
-    fn judgements(&self, counted_threshold: f64) -> Vec<Judged> {
+    /// Judges each sample. The tests of counts and those of measurements are corrected separately.
+    fn judgements(&self) -> Vec<Judged> {
         let (counted, measured): (Vec<_>, Vec<_>) =
             self.samples[self.curves.len()..].iter().partition(|sample| sample.metric.is_counted());
-        let mut of_counted = judge_samples(self.design, &counted, counted_threshold).into_iter();
-        let of_max_throughputs = self.curves.iter().map(|curve| judge_max_throughputs(curve, self.terms.threshold));
-        let mut of_measured = of_max_throughputs.chain(judge_samples(self.design, &measured, self.terms.threshold));
+        let judge_all = |samples: Vec<&Sample<'_>>| {
+            let values: Vec<_> = samples.iter().map(|it| (it.metric, &it.base[..], &it.new[..])).collect();
+            judge_each(self.design, &values, &|index| self.threshold(samples[index])).into_iter()
+        };
+        let mut of_counted = judge_all(counted);
+        let curves = self.curves.iter().zip(&self.samples);
+        let of_max_throughputs = curves.map(|(curve, sample)| judge_max_throughputs(curve, self.threshold(sample)));
+        let mut of_measured = of_max_throughputs.chain(judge_all(measured));
         let next =
             |sample: &Sample<'_>| if sample.metric.is_counted() { of_counted.next() } else { of_measured.next() };
         self.samples.iter().map(next).map(|judged| judged.expect("every row has a judgement")).collect()
+    }
+
+    fn threshold(&self, sample: &Sample<'_>) -> f64 {
+        self.terms.threshold(self.new, sample.pair.point, sample.metric)
     }
 
     fn row(&self, sample: &Sample<'_>, mut judged: Judged, disturbances: Vec<Disturbance>) -> ComparisonRow {
@@ -390,19 +400,20 @@ pub(super) const THRESHOLD: f64 = 0.05;
 /// Threshold of counts of instructions, unless another is given.
 pub(crate) const COUNTED_THRESHOLD: f64 = 0.01;
 
-fn judge_samples(design: Design, samples: &[&Sample<'_>], threshold: f64) -> Vec<Judged> {
-    let values: Vec<_> = samples.iter().map(|sample| (sample.metric, &sample.base[..], &sample.new[..])).collect();
-    judge(design, &values, threshold)
-}
-
 /// Judges samples together. Each has a metric, and its values in the base run and in the new one.
 ///
 /// # Panics
 /// If a sample is empty.
 pub fn judge(design: Design, samples: &[(Metric, &[f64], &[f64])], threshold: f64) -> Vec<Judged> {
+    judge_each(design, samples, &|_| threshold)
+}
+
+/// Does the same with a threshold for each index.
+fn judge_each(design: Design, samples: &[(Metric, &[f64], &[f64])], threshold: &dyn Fn(usize) -> f64) -> Vec<Judged> {
     let ps: Vec<f64> = samples.iter().map(|(_, base, new)| design.p(base, new)).collect();
     let corrected = benjamini_hochberg(&ps);
-    let judge = |(&(metric, base, new), p): (&(Metric, &[f64], &[f64]), f64)| {
+    let judge = |(index, p): (usize, f64)| {
+        let ((metric, base, new), threshold) = (samples[index], threshold(index));
         if metric.is_counted() && is_exact(base) && is_exact(new) {
             return judge_exact(median(base), median(new), threshold);
         }
@@ -422,7 +433,7 @@ pub fn judge(design: Design, samples: &[(Metric, &[f64], &[f64])], threshold: f6
         let detectable = detectable_change(design, fewer, interval, threshold, tests);
         Judged { base: median(base), new: median(new), ratio, interval, p, verdict, detectable }
     };
-    samples.iter().zip(corrected).map(judge).collect()
+    corrected.into_iter().enumerate().map(judge).collect()
 }
 
 /// Judges the max throughputs of a curve by the windows that measure them, if both runs have many. Otherwise they differ if they are two steps

@@ -17,11 +17,12 @@ use super::series::Series;
 use super::tracking::Tracking;
 use super::verdict::{Change, SeriesVerdict, Tracked};
 use super::words::is_in_action;
-use crate::compare::cli::{metric, percent};
+use crate::compare::cli::metric;
 use crate::compare::judgement::usual_metrics;
 use crate::compare::statistics::median;
 use crate::lists::{bounds, listed};
 use crate::runs;
+use crate::thresholds::Threshold;
 use crate::verdict::{FailOn, Verdict};
 use quorumbench_config::spec::metrics::Metric;
 
@@ -38,9 +39,10 @@ pub struct HistoryArgs {
     /// A metric to draw and judge; may be given several times [default: those that `compare` judges]
     #[arg(long = "metric", value_name = "METRIC", value_parser = metric)]
     metrics: Vec<Metric>,
-    /// Tolerated change [default: 5%, 1% for instructions, or twice the noise of a series if that is more]
-    #[arg(long, value_name = "PERCENT", value_parser = percent)]
-    threshold: Option<f64>,
+    /// Tolerated change. Give it again for a metric, a benchmark or a setting, as in p99=20% or replicas=5,p99=30%
+    /// [default: 5%, 1% for instructions, or twice the noise of a series if that is more]
+    #[arg(long, value_name = "[WHAT=]PERCENT", value_parser = Threshold::parse)]
+    threshold: Vec<Threshold>,
     #[command(flatten)]
     options: TrackingArgs,
     /// With `inconclusive`, the newest run is undecided unless every series is steady or worse
@@ -100,7 +102,7 @@ impl HistoryArgs {
         if !self.metrics.is_empty() && runs.iter().any(is_imported) {
             notes.push("imported benchmarks have metrics of their own; leave --metric out to see them".into());
         }
-        let criteria = self.options.criteria(&runs, &self.metrics, self.threshold, self.across_hosts)?;
+        let criteria = self.options.criteria(&runs, &self.metrics, &self.threshold, self.across_hosts)?;
         let tracking = Tracking::of(runs, &criteria, notes);
         if tracking.series.is_empty() && tracking.begun == 0 {
             let metrics = listed(&self.metrics, |metric| metric.name.to_owned(), ", ");
@@ -129,7 +131,7 @@ impl TrackingArgs {
         &self,
         runs: &[StoredRun],
         metrics: &[Metric],
-        threshold: Option<f64>,
+        thresholds: &[Threshold],
         across_hosts: bool,
     ) -> Result<Criteria, CommandError> {
         let mut metrics = metrics.to_vec();
@@ -141,10 +143,12 @@ impl TrackingArgs {
         }
         let names = self.accept.iter().map(|name| name.trim()).filter(|name| !name.is_empty());
         let accepted: Vec<usize> = names.map(|name| number_of(runs, name)).collect::<Result<_, _>>()?;
+        let metrics = Metric::with_roles(&metrics);
+        Threshold::check(thresholds, runs, &metrics).map_err(CommandError::usage)?;
         Ok(Criteria {
-            metrics: Metric::with_roles(&metrics),
+            metrics,
             significance: self.significance.unwrap_or(SIGNIFICANCE),
-            threshold,
+            thresholds: thresholds.to_vec(),
             across_hosts,
             accepted: accepted.into_iter().max(),
         })
@@ -223,10 +227,12 @@ const MAX_BARS: usize = 60;
 fn document(tracking: &Tracking, verdict: &Verdict) -> Json {
     let series = |tracked: &Tracked| {
         let Series { name, point, metric, values, .. } = &tracked.series;
-        let change = |&Change { at, until, from, to, is_better }: &Change| {
+        let change = |change: &Change| {
+            let Change { at, until, from, to, is_better } = *change;
             json!({
                 "at": at, "last_commit_before": values[at - 1].commit, "commit": values[at].commit, "drifts_until": until,
                 "from": from, "to": to, "ratio": to / from, "better": is_better,
+                "commit_at_both_levels": tracked.commit_at_both_levels(change),
             })
         };
         json!({
@@ -238,7 +244,7 @@ fn document(tracking: &Tracking, verdict: &Verdict) -> Json {
             "ratios": tracked.ratios,
             "lower_bounds": (0..values.len()).filter(|&at| tracked.lower_bounds[at]).collect::<Vec<_>>(),
             "ended": tracked.has_ended,
-            "blamed_commit": tracked.blamed().map(|at| &values[at].commit),
+            "blamed_commit": tracked.blamed().filter(|_| tracked.blames_commit()).map(|at| &values[at].commit),
             "verdict": tracked.verdict.map(SeriesVerdict::name),
             "reference": if let Some(SeriesVerdict::Worse { reference }) = tracked.verdict { Some(reference) } else { None },
         })

@@ -16,6 +16,7 @@ use crate::compare::{COUNTED_THRESHOLD, THRESHOLD};
 use crate::curves::TWO_STEPS;
 use crate::defaults::Defaults;
 use crate::max_throughput_of_runs::HIGHEST_RATE;
+use crate::thresholds::Threshold;
 use crate::verdict::DOUBLING;
 use quorumbench_config::spec::metrics::Metric;
 
@@ -25,8 +26,8 @@ pub(crate) struct Criteria {
     pub(crate) metrics: Vec<Metric>,
     /// Chance that noise alone makes the next run of an experiment worse.
     pub(crate) significance: f64,
-    /// Tolerated change; `None` for the default of each series.
-    pub(crate) threshold: Option<f64>,
+    /// Tolerated changes. A series to which none applies has its default.
+    pub(crate) thresholds: Vec<Threshold>,
     pub(crate) across_hosts: bool,
     /// Number of the run up to which all changes are accepted.
     pub(crate) accepted: Option<usize>,
@@ -36,8 +37,8 @@ impl Criteria {
     /// Returns the tolerated change of a series whose levels may differ by `margin` for no reason.
     ///
     /// For a curve's `highest-rate`, the default is two steps of the series of rates.
-    pub(super) fn threshold(&self, metric: Metric, margin: f64) -> f64 {
-        self.threshold.unwrap_or_else(|| match () {
+    pub(super) fn threshold(&self, Reading { run, point, metric, .. }: Reading<'_>, margin: f64) -> f64 {
+        Threshold::of(&self.thresholds, run.name(), point, metric).unwrap_or_else(|| match () {
             () if metric.is_counted() => COUNTED_THRESHOLD.max(margin),
             () if metric.name == HIGHEST_RATE.name => 1.0 - TWO_STEPS.recip(),
             () => THRESHOLD.max(margin),
@@ -116,7 +117,7 @@ impl<'a> Draft<'a> {
     pub(super) fn tracked(&self, mut levels: Levels, criteria: &Criteria, notes: &mut BTreeSet<String>) -> Tracked {
         let Reading { run, metric, number, .. } = self.last;
         let Samples { values, may_swing, .. } = self.samples();
-        let least = criteria.threshold(metric, 0.0);
+        let least = criteria.threshold(self.last, 0.0);
         let reference = Reference::of(&self.readings, criteria.accepted, least);
         let lost_gain = Reference::of_lost_gain(&self.readings, criteria.accepted, least);
         let early_step = early_step(metric, &values);
@@ -133,7 +134,7 @@ impl<'a> Draft<'a> {
             }
         }
         let lost_gain = lost_gain.map(|standard| standard.at_level(&levels.fitted, least));
-        let threshold = criteria.threshold(metric, levels.margin);
+        let threshold = criteria.threshold(self.last, levels.margin);
         let values = self.readings.iter().map(Reading::stored).collect();
         let series = Series { name: run.name().into(), point: self.point.clone(), metric, values, changes: Vec::new() };
         let mut tracked = Tracked::new(series, &levels, threshold);

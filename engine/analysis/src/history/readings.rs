@@ -48,7 +48,7 @@ pub(super) fn readings<'a>(
             readings.extend(Reading::measured(run, metric, lines).map(|reading| (point, reading)));
         }
     }
-    readings.iter_mut().for_each(|(_, reading)| reading.number = number);
+    readings.iter_mut().for_each(|(point, reading)| (reading.number, reading.point) = (number, point));
     readings
 }
 
@@ -99,6 +99,7 @@ pub(super) struct Reading<'a> {
     pub(super) run: &'a StoredRun,
     /// Number of the run among all.
     pub(super) number: usize,
+    pub(super) point: &'a Coordinates,
     pub(super) metric: Metric,
     /// Result line of the first repetition.
     pub(super) line: &'a Json,
@@ -189,6 +190,7 @@ impl<'a> Reading<'a> {
         Self {
             run,
             number: 0,
+            point: const { &Coordinates::new() },
             metric,
             line: lines[0],
             value,

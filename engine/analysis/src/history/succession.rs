@@ -90,7 +90,7 @@ impl Succession<'_> {
         let (before, first) = (self.drafts[old].last, self.drafts[new].readings[0]);
         let metric = first.metric;
         let (reference, level) = (all[old].level(), all[new].level());
-        let threshold = self.criteria.threshold(metric, 0.0);
+        let threshold = self.criteria.threshold(first, 0.0);
         let stays_worse = [first.value, level].iter().all(|&value| is_worse(metric, value, reference, threshold));
         // A series that a changed default has cut has a note already.
         if !stays_worse
@@ -149,7 +149,7 @@ impl Succession<'_> {
             let is_same_code = run.commit == ended.last.run.commit && run.commit != last_good.run.commit;
             !is_same_code
                 && worsening(metric, good, value) < half
-                && !is_worse(metric, value, good, self.criteria.threshold(metric, 0.0))
+                && !is_worse(metric, value, good, self.criteria.threshold(ended.last, 0.0))
         })
     }
 

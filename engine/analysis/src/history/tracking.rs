@@ -206,7 +206,7 @@ fn levels_of(drafts: &[Draft<'_>], criteria: &Criteria) -> Vec<Levels> {
             return of_noisy.next().expect("each series has levels");
         }
         let values = draft.samples().values;
-        let least = COUNTED_THRESHOLD.min(criteria.threshold(draft.last.metric, 0.0));
+        let least = COUNTED_THRESHOLD.min(criteria.threshold(draft.last, 0.0));
         Levels::exact(&values, clusters(&steps(&values, least), values.len()))
     };
     drafts.iter().map(of_draft).collect()

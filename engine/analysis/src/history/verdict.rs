@@ -1,5 +1,7 @@
 //! The changes of a series, and the verdict on its newest run.
 
+use std::collections::BTreeSet;
+
 use super::levels::{Levels, MIN_STEADY};
 use super::series::{RunValue, Series};
 use crate::compare::statistics::ratio;
@@ -199,6 +201,25 @@ impl Tracked {
             return Some(0);
         }
         self.culprit().map(|change| change.at)
+    }
+
+    /// Returns false if the change that made the series worse did not come with a commit.
+    pub(crate) fn blames_commit(&self) -> bool {
+        self.predecessor.is_some() || self.culprit().is_none_or(|change| self.commit_at_both_levels(change).is_none())
+    }
+
+    /// Returns a commit that had the level before a change in one run, and the level after it in another. The code is then not the
+    /// cause.
+    pub(crate) fn commit_at_both_levels(&self, change: &Change) -> Option<&str> {
+        let Series { values, changes, .. } = &self.series;
+        let index = changes.partition_point(|&at| at < change.at);
+        let start = index.checked_sub(1).map_or(0, |before| changes[before]);
+        let end = changes.get(index + 1).copied().unwrap_or(values.len());
+        let has_changed = |run: &&RunValue| (run.value - change.to).abs() < (run.value - change.from).abs();
+        let before = values[start..change.at].iter().filter(|run| !has_changed(run));
+        let before: BTreeSet<&str> = before.map(|run| run.commit.as_str()).collect();
+        let after = values.get(change.until.unwrap_or(change.at)..end)?.iter().filter(has_changed);
+        after.map(|run| run.commit.as_str()).find(|commit| !commit.is_empty() && before.contains(commit))
     }
 
     /// Sets the gains against the losses since the series last had its reference level. A gain reverts the latest loss of its

@@ -114,13 +114,17 @@ impl Tracked {
                         1 => " and one smaller change".into(),
                         others => format!(" and {others} smaller changes"),
                     };
-                    format!(", {how} {}{others}", values[change.at].name())
+                    format!(", {how} {}{others}", self.origin(change.at))
                 });
-                format!("is worse{}: {}", since.unwrap_or_default(), self.shift_to_last(reference, level))
+                let cause = self.culprit().and_then(|change| self.other_cause(change));
+                let cause = cause.map(|cause| format!("; {cause}")).unwrap_or_default();
+                format!("is worse{}: {}{cause}", since.unwrap_or_default(), self.shift_to_last(reference, level))
             }
             SeriesVerdict::NoResult => format!("is worse: it has no result, and was {}", metric.text(last.value)),
             SeriesVerdict::Suspect => {
-                format!("may be worse with {}: {}", last.name(), self.shift_to_last(level, last.value))
+                let is_new = values.len() < 2 || values[values.len() - 2].commit != last.commit;
+                let run = if is_new { format!("with {}", last.name()) } else { format!("at {}", last.started) };
+                format!("may be worse {run}: {}", self.shift_to_last(level, last.value))
             }
             SeriesVerdict::LowerBound => format!("may be worse with {}: it is {}", last.name(), self.last_text()),
             SeriesVerdict::Missing => format!("is missing, although the run of {} had it", last.name()),
@@ -130,6 +134,17 @@ impl Tracked {
         let open =
             if is_open { " The newest run lacks this series, and no run shows the regression undone." } else { "" };
         Some(format!("{} {} {what}.{open}", self.series.place(), metric.label()))
+    }
+
+    /// Names the run that made the series worse: by its commit, unless that is not the cause.
+    pub(crate) fn origin(&self, blamed: usize) -> String {
+        let run = &self.series.values[blamed];
+        if self.blames_commit() { run.name() } else { run.started.clone() }
+    }
+
+    fn other_cause(&self, change: &Change) -> Option<String> {
+        let commit = self.commit_at_both_levels(change)?;
+        Some(format!("commit {commit} had both levels, so the runner, a dependency or uncommitted code changed"))
     }
 
     /// Describes a change: its run and commit, both levels, and whether the new one is better.
@@ -153,7 +168,9 @@ impl Tracked {
     fn change_between(&self, change: &Change, levels: [f64; 2]) -> String {
         let values = &self.series.values;
         let (at, before) = (&values[change.at], &values[change.at - 1].commit);
-        let commit = if at.commit.is_empty() { String::new() } else { format!(" commit {}", at.commit) };
+        let cause = self.other_cause(change).map(|cause| format!("; {cause}"));
+        let commit =
+            if at.commit.is_empty() || cause.is_some() { String::new() } else { format!(" commit {}", at.commit) };
         let detail = match change.until {
             Some(until) => {
                 let runs = until + 1 - change.at;
@@ -163,12 +180,12 @@ impl Tracked {
                     each.map(|each| format!(", {each} each")).unwrap_or_default()
                 )
             }
-            None if before.is_empty() || *before == at.commit => String::new(),
+            None if before.is_empty() || *before == at.commit || cause.is_some() => String::new(),
             None => format!("; the previous run was of {before}"),
         };
         let shift =
             self.shift_text(levels, [change.at - 1, change.until.unwrap_or(change.at)].map(|at| self.lower_bounds[at]));
-        format!("{} from {}{commit}: {shift}{detail}", change.direction(), at.started)
+        format!("{} from {}{commit}: {shift}{detail}{}", change.direction(), at.started, cause.unwrap_or_default())
     }
 
     /// Formats the last value.

@@ -8,30 +8,36 @@ use quorumbench_harness::results::{PointRecord, StoredRun};
 use serde_json::Value as Json;
 
 use super::document::{Badge, BadgeLevel, REPORT_SCHEMA, ReportDocument, Section};
-use super::layout::PageLayout;
+use super::layout::{PageLayout, RunFindings};
+use super::slo;
 use crate::answer::Answer;
 use crate::curves::provoked_overloads;
 use crate::limits::Limits;
 use crate::lines::as_texts;
-use crate::points::{BadLine, Group, Point, World, run_names};
+use crate::lists::distinct;
+use crate::points::{Group, Point, World, run_names};
 use crate::subjects;
 use crate::summary::doubts::checked;
 
 /// Creates the document of these runs from its sections.
 pub(super) fn document(
     runs: &[StoredRun],
+    answers: Vec<Answer>,
     groups: &[Group],
     sections: Vec<Section>,
     layout: &mut PageLayout,
-) -> Result<ReportDocument, BadLine> {
-    Ok(ReportDocument {
+) -> ReportDocument {
+    ReportDocument {
         schema: REPORT_SCHEMA,
-        title: runs.first().map(title).unwrap_or_default(),
+        title: match &distinct(runs.iter().map(title))[..] {
+            [only] => only.clone(),
+            _ => format!("Results of {}", joined(&run_names(runs), "and")),
+        },
         asked: runs.iter().map(asked).collect(),
-        answer: answers(runs, layout)?,
+        answer: texts(runs, answers, groups, layout),
         badges: badges(runs, groups),
         sections,
-    })
+    }
 }
 
 /// Returns the question in the run's config, or else its name with the axes that it varies.
@@ -69,19 +75,21 @@ fn varied(run: &StoredRun) -> Vec<&str> {
 
 /// Records the findings of each run, and returns them as texts after the systems that were measured. With several runs, each text
 /// has the run's name, and the first of each run comes before the others.
-fn answers(runs: &[StoredRun], layout: &mut PageLayout) -> Result<Vec<String>, BadLine> {
+fn texts(runs: &[StoredRun], answers: Vec<Answer>, groups: &[Group], layout: &mut PageLayout) -> Vec<String> {
     let (mut systems, mut first, mut rest) = (Vec::new(), Vec::new(), Vec::new());
-    for (run, name) in runs.iter().zip(run_names(runs)) {
-        let lines = Answer::of(run, Limits::of_run(run).as_ref())?.lines();
+    for (index, ((run, name), answer)) in runs.iter().zip(run_names(runs)).zip(answers).enumerate() {
+        let lines = answer.lines();
         let named = |text: String| if runs.len() > 1 { format!("{name}: {text}") } else { text };
         systems.extend(subjects::sentences(run).into_iter().map(named));
         let mut texts = as_texts(&lines).into_iter().map(named);
         first.extend(texts.next());
         rest.extend(texts);
-        layout.findings.push(lines);
+        let limits = Limits::of_run(run).filter(|_| answer.slo.is_some());
+        let slo = limits.map(|limits| slo::tallies(&limits, groups, index)).unwrap_or_default();
+        layout.findings.push(RunFindings { lines, slo, candidates: answer.candidates });
     }
     layout.subjects = systems.len();
-    Ok([systems, first, rest].concat())
+    [systems, first, rest].concat()
 }
 
 /// Returns signs of how far the results can be trusted.

@@ -1,8 +1,9 @@
 //! The cells of the answer, as bars.
 
 use quorumbench_config::sorting::InsertAll;
+use quorumbench_config::spec::Question;
 use quorumbench_config::spec::metrics::Metric;
-use quorumbench_config::text::thousands;
+use quorumbench_config::text::{joined, thousands};
 
 use super::document::{Bar, BarGroup, Bars, LegendEntry, ReportUnit, Section};
 use super::doubts::Overloads;
@@ -10,11 +11,30 @@ use super::extent::{self, Spread};
 use super::layout::PageLayout;
 use super::slo::SloLines;
 use super::style::COLOURS;
-use crate::answer::Cells;
+use crate::answer::{Cells, Curves, capitalized};
+use crate::curves::Curve;
 use crate::estimate::Estimate;
 use crate::lists::{bounds, distinct};
 use crate::max_throughput::MAX_THROUGHPUT;
-use crate::points::Point;
+use crate::places::axis_text;
+use crate::points::{Group, Point};
+
+/// The id of the section.
+pub(super) const ANSWER: &str = "answer";
+
+/// Returns the cells that are drawn. A searched curve has its max throughput in place of its single rates.
+pub(super) fn charted<'a>(groups: &'a [Group], question: &Question, mut parts: Vec<Vec<Cells<'a>>>) -> Vec<Cells<'a>> {
+    parts.retain(|part| !part[0].is_searched());
+    let mut charted = Vec::new();
+    for group in groups {
+        let curves = Curves::of(group, question);
+        if curves.all.iter().any(Curve::is_searched) {
+            charted.extend(curves.cells(group, question, None).into_iter().map(|cells| cells.max_throughput));
+        }
+    }
+    charted.extend(parts.into_iter().flatten());
+    charted
+}
 
 /// Returns a chart for each metric of the answer.
 pub(super) fn section(
@@ -37,10 +57,16 @@ pub(super) fn section(
         "Thin lines are the range of up to five repetitions, or else a 95 % interval.{worst}{baselines} A hollow bar is doubtful, \
          and one with an arrow goes beyond the scale."
     );
-    Section { bars, ..Section::new("answer", "Answer", &[&text]) }.unless_empty()
+    Section { bars, ..Section::new(ANSWER, "Bars", &[&text]) }.unless_empty()
 }
 
-fn drawn(cells: &Cells<'_>, overloads: &Overloads, id: String, slo: &SloLines, layout: &mut PageLayout) -> Bars {
+pub(super) fn drawn(
+    cells: &Cells<'_>,
+    overloads: &Overloads,
+    id: String,
+    slo: &SloLines,
+    layout: &mut PageLayout,
+) -> Bars {
     let metric = cells.metric;
     let all = || cells.shown().flat_map(|row| &row.cells);
     let names = distinct(all().map(|cell| &cell.name));
@@ -92,13 +118,29 @@ fn drawn(cells: &Cells<'_>, overloads: &Overloads, id: String, slo: &SloLines, l
     let fixed = cells.shown().map(|row| &row.fixed).max_by_key(|fixed| fixed.len()).filter(|fixed| !fixed.is_empty());
     Bars {
         id,
-        title: cells.title() + &fixed.map(|fixed| format!(" at {fixed}")).unwrap_or_default(),
+        title: title(cells) + &fixed.map(|fixed| format!(" at {fixed}")).unwrap_or_default(),
         unit: ReportUnit::of(metric),
         max: if max > 0.0 { max } else { 1.0 },
         part: if bars().any(|bar| bar.part.is_some()) { "until a new leader".into() } else { String::new() },
         legend,
         groups,
     }
+}
+
+/// Returns words such as `Median response time (p50) by protocol`.
+fn title(cells: &Cells<'_>) -> String {
+    let (name, definition) = (cells.metric.label(), cells.metric.definition);
+    let axes: Vec<&str> = cells.layout.compared.iter().map(|axis| axis_text(&axis.name)).collect();
+    let by = if axes.is_empty() { String::new() } else { format!("by {}", joined(&axes, "and")) };
+    let subject = if name == MAX_THROUGHPUT.name {
+        "Max throughput".into()
+    } else if name == definition {
+        capitalized(name)
+    } else {
+        format!("{} ({name})", capitalized(definition))
+    };
+    let words = [&subject, &cells.layout.part, &by];
+    words.into_iter().filter(|word| !word.is_empty()).cloned().collect::<Vec<_>>().join(" ")
 }
 
 /// Names the lost writes of a point beside its downtime, which is short for a system that acknowledges writes and then loses them.

@@ -23,7 +23,7 @@ pub(super) fn report(paths: &[PathBuf], request: &Request, options: &TrackingArg
     if has_imports || runs.len() > 2 && (has_folder || distinct(runs.iter().map(StoredRun::name)).len() == 1) {
         let mut sorted = runs.clone();
         sorted.shared_sort_by(|one, other| one.started().cmp(other.started()));
-        let criteria = options.criteria(&sorted, &request.metrics, request.threshold, request.across_hosts)?;
+        let criteria = options.criteria(&sorted, &request.metrics, &request.thresholds, request.across_hosts)?;
         let tracking = Tracking::of(sorted, &criteria, notes.clone());
         if !tracking.series.is_empty() {
             let mut report = Report::of_history(&tracking);
@@ -51,7 +51,7 @@ pub(super) fn report(paths: &[PathBuf], request: &Request, options: &TrackingArg
                 report.document.answer.insert(0, format!("There is no verdict, because {}.", why.replace('\n', " ")));
             }
         },
-        _ if request.metrics.is_empty() && request.threshold.is_none() && !request.across_hosts => {}
+        _ if request.metrics.is_empty() && request.thresholds.is_empty() && !request.across_hosts => {}
         _ => return Err(CommandError::usage("--metric, --threshold and --across-hosts need two runs, or a history")),
     }
     Ok(report)

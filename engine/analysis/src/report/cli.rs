@@ -8,16 +8,19 @@ use clap::Args;
 use quorumbench_config::sorting::SharedSort;
 use quorumbench_config::text::console::{CommandError, note, print};
 use quorumbench_config::text::files::MAX_RECORD;
+use quorumbench_config::text::terminal::visible;
 use quorumbench_harness::results::store::check_replaceable;
 use quorumbench_harness::results::{self, RESULTS, StoredRun, latest_runs, runs_in};
 use serde_json::json;
 use sha2::{Digest as _, Sha256};
 
 use super::{Report, choice, svg};
-use crate::compare::cli::{metric, percent};
+use crate::compare::cli::metric;
 use crate::compare::judgement::{AcrossSettings, Request};
 use crate::history::cli::TrackingArgs;
-use crate::lists::listed;
+use crate::lists::{distinct, listed};
+use crate::points::{LABEL, run_names};
+use crate::thresholds::Threshold;
 use quorumbench_config::spec::metrics::Metric;
 
 /// The version of `report --json`.
@@ -33,21 +36,25 @@ pub fn report_in(run: &Path) -> PathBuf {
 #[command(after_help = EXAMPLES)]
 #[expect(clippy::struct_excessive_bools, reason = "each is a flag")]
 pub struct ReportArgs {
-    /// Runs, folders that contain them, or the folder of a search [default: the latest in `results`]
+    /// Runs, folders that contain them, or the folder of a search; NAME=RUN with --side-by-side [default: the latest in
+    /// `results`]
     #[arg(value_name = "RUN")]
     runs: Vec<PathBuf>,
-    /// Writes the page here [default: report.html in the first RUN's folder]
+    /// Writes the page here [default: report.html in the first RUN's folder, or beside it if it is a file]
     #[arg(long, value_name = "FILE")]
     out: Option<PathBuf>,
-    /// Also writes each chart as an SVG file into this folder, replacing those of an earlier report
+    /// Also writes the charts that the page opens with, up to ten, as SVG files into this folder, replacing those of an earlier report
     #[arg(long, value_name = "DIR")]
     svg: Option<PathBuf>,
+    /// With --svg, also writes the charts that the page folds or filters
+    #[arg(long, requires = "svg")]
+    all_charts: bool,
     /// A metric to judge, as in `compare` and `history`; may be given several times
     #[arg(long = "metric", value_name = "METRIC", value_parser = metric)]
     metrics: Vec<Metric>,
     /// Tolerated change, as in `compare` and `history`
-    #[arg(long, value_name = "PERCENT", value_parser = percent)]
-    threshold: Option<f64>,
+    #[arg(long, value_name = "[WHAT=]PERCENT", value_parser = Threshold::parse)]
+    threshold: Vec<Threshold>,
     /// Judges runs even if their machines or builds differ
     #[arg(long)]
     across_hosts: bool,
@@ -69,6 +76,7 @@ Examples:
   quorumbench report
   quorumbench report results/20261120T101500Z-peak
   quorumbench report BEFORE AFTER --out before-after.html
+  quorumbench report --side-by-side ssd=RUN nvme=OTHER_RUN
   quorumbench report results --out history.html
   quorumbench report results/20261120T101500Z-peak --svg charts
   quorumbench report --markdown > findings.md
@@ -78,17 +86,22 @@ Examples:
 impl ReportArgs {
     /// `of_search` returns the page of a search's folder, and `None` for other folders.
     pub fn execute(&self, of_search: fn(&Path) -> Option<Result<Report, CommandError>>) -> Result<u8, CommandError> {
-        let runs = if self.runs.is_empty() { vec![latest()?] } else { self.runs.clone() };
-        let page = self.out.clone().unwrap_or_else(|| report_in(&runs[0]));
+        let given = if self.runs.is_empty() { vec![latest()?] } else { self.runs.clone() };
+        let (names, runs): (Vec<_>, Vec<_>) = given.iter().map(|path| split_name(path)).unzip();
+        if names.iter().any(Option::is_some) && !self.side_by_side {
+            return Err(CommandError::usage("runs take names, as in NAME=RUN, only with --side-by-side"));
+        }
+        let folder = runs[0].parent().filter(|_| runs[0].is_file()).unwrap_or(&runs[0]);
+        let page = self.out.clone().unwrap_or_else(|| report_in(folder));
         let request = Request {
             metrics: self.metrics.clone(),
-            threshold: self.threshold,
+            thresholds: self.threshold.clone(),
             across_hosts: self.across_hosts,
             partial: true,
             across_settings: AcrossSettings::Related,
         };
         let judges =
-            !self.metrics.is_empty() || self.threshold.is_some() || self.across_hosts || self.tracking.is_given();
+            !self.metrics.is_empty() || !self.threshold.is_empty() || self.across_hosts || self.tracking.is_given();
         let report = match runs.iter().find_map(|path| of_search(path)) {
             Some(_) if runs.len() > 1 || judges => {
                 return Err(CommandError::usage(
@@ -96,7 +109,7 @@ impl ReportArgs {
                 ));
             }
             Some(report) => report?,
-            None if self.side_by_side => choice::side_by_side(&runs, &StoredRun::read_all(&runs_in(&runs))?)?,
+            None if self.side_by_side => choice::side_by_side(&runs, &read_named(&runs, &names)?)?,
             None => choice::report(&runs, &request, &self.tracking)?,
         };
         if self.markdown {
@@ -107,7 +120,7 @@ impl ReportArgs {
         store(&report, &page)?;
         let (mut charts, mut removed) = (Vec::new(), Vec::new());
         if let Some(folder) = &self.svg {
-            charts = write_charts(&report, folder)?;
+            charts = write_charts(if self.all_charts { report.charts() } else { report.first_charts() }, folder)?;
             removed = remove_stale(&charts, folder)?;
         }
         if self.json {
@@ -132,6 +145,34 @@ impl ReportArgs {
     }
 }
 
+/// Splits `NAME=RUN`, unless a file or folder has that whole name.
+fn split_name(path: &Path) -> (Option<&str>, PathBuf) {
+    match path.to_str().and_then(|text| text.split_once('=')) {
+        Some((name, run)) if !name.is_empty() && !path.exists() && Path::new(run).exists() => (Some(name), run.into()),
+        _ => (None, path.to_owned()),
+    }
+}
+
+/// Reads the runs in some folders, and gives them these names.
+fn read_named(paths: &[PathBuf], names: &[Option<&str>]) -> Result<Vec<StoredRun>, CommandError> {
+    let mut runs = StoredRun::read_all(&runs_in(paths))?;
+    for (path, name) in paths.iter().zip(names).filter_map(|(path, name)| Some((path, visible((*name)?)))) {
+        let own = runs_in(std::slice::from_ref(path));
+        let (Some(run), 1) = (runs.iter_mut().find(|run| own.contains(&run.path)), own.len()) else {
+            return Err(CommandError::usage(format!(
+                "{name} must name one run, and {} has {}",
+                path.display(),
+                own.len()
+            )));
+        };
+        run.manifest[LABEL] = name.into();
+    }
+    if distinct(run_names(&runs)).len() < runs.len() && names.iter().any(Option::is_some) {
+        return Err(CommandError::usage("two runs have the same name: give each its own"));
+    }
+    Ok(runs)
+}
+
 fn latest() -> Result<PathBuf, CommandError> {
     let none = || CommandError::usage(format!("there is no run in `{RESULTS}`: name one, as in `report RUN`"));
     latest_runs(Path::new(RESULTS)).next().map(|run| run.path).ok_or_else(none)
@@ -149,10 +190,10 @@ pub fn store(report: &Report, page: &Path) -> Result<(), CommandError> {
 }
 
 /// Writes each chart to a file in `folder`, which is created if it is missing. Writes none if a file of the user is in the way.
-fn write_charts(report: &Report, folder: &Path) -> Result<Vec<PathBuf>, CommandError> {
+fn write_charts(charts: Vec<(String, String)>, folder: &Path) -> Result<Vec<PathBuf>, CommandError> {
     fs::create_dir_all(folder).map_err(failed(folder))?;
     let charts: Vec<(PathBuf, String)> =
-        report.charts().into_iter().map(|(name, svg)| (folder.join(format!("{name}.svg")), svg)).collect();
+        charts.into_iter().map(|(name, svg)| (folder.join(format!("{name}.svg")), svg)).collect();
     for (path, _) in &charts {
         // A chart of ours may lack the signature.
         let is_own = |file: &[u8]| is_signed(path, file) || str::from_utf8(file).is_ok_and(svg::is_sheet);

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use super::document::{Badge, ChartGroup, REPORT_SCHEMA, ReportDocument, Section, Table};
-use super::layout::PageLayout;
+use super::layout::{PageLayout, RunFindings};
 use super::plot::Charts;
 use super::slo::SloLine;
 use super::{Report, caption};
@@ -28,7 +28,7 @@ impl Report {
     /// Puts these lines at the top of the page, and gives saved charts these conditions.
     pub fn set_findings(&mut self, lines: Vec<Line>, conditions: &Conditions) {
         self.document.answer = as_texts(&lines);
-        self.layout.findings = vec![lines];
+        self.layout.findings = vec![RunFindings { lines, slo: Vec::new(), candidates: None }];
         self.layout.caption = caption(conditions);
     }
 
@@ -41,6 +41,7 @@ impl Report {
         };
         let charts = all.into_iter().filter(|charts| !charts.drawn.is_empty()).zip(1..).map(group).collect();
         self.document.sections.extend(Section { charts, ..section }.unless_empty());
+        self.layout.fold(&self.document.sections);
     }
 
     /// Draws a limit into the chart with this id, whose vertical axis has its metric.

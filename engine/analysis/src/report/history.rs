@@ -78,7 +78,11 @@ fn chart(tracked: &Tracked) -> (Chart, Vec<String>) {
     let mark = |change: &Change| {
         let size = percent_text(change.to / change.from).unwrap_or_default();
         let how = if change.until.is_some() { "by a drift from" } else { "at" };
-        let text = format!("{}: {size} {how} {}", change.direction(), names[change.at]);
+        let place_text = match tracked.commit_at_both_levels(change) {
+            Some(_) => "with the same commit".into(),
+            None => format!("{how} {}", names[change.at]),
+        };
+        let text = format!("{}: {size} {place_text}", change.direction());
         Mark { x: place(change.at), key: 0, text, repetition: 0 }
     };
     let y = Axis::around(&label_of(metric), ReportUnit::of(metric), dots.iter().map(|dot| dot.y));
@@ -116,7 +120,7 @@ fn newest(tracking: &Tracking) -> Table {
         let value = Some(series.values[last].value)
             .filter(|_| !tracked.has_ended && ![SeriesVerdict::NoResult, SeriesVerdict::Disturbed].contains(&verdict));
         let ratio = value.map(|value| value / reference).filter(|ratio| ratio.is_finite());
-        let since = tracked.blamed().map(|at| series.values[at].name());
+        let since = tracked.blamed().map(|at| tracked.origin(at));
         let cells = vec![
             Cell::text(verdict.name()),
             Cell::text(series.metric.text(reference)),

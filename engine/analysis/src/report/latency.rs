@@ -1,8 +1,8 @@
 //! Charts of latency over throughput: response times under each load, and the load that is too much.
 
 use quorumbench_config::sorting::SharedSort;
-use quorumbench_config::spec::MIN_ROUNDS;
 use quorumbench_config::spec::metrics::Metric;
+use quorumbench_config::spec::{MIN_ROUNDS, Question};
 
 use super::document::{Axis, ChartSeries, Dot, LegendEntry, ReportUnit, Section, range};
 use super::doubts::Overloads;
@@ -16,12 +16,12 @@ use crate::lists::{grouped, median};
 use crate::points::{Group, LED_BY, LOAD, Point};
 
 /// Metrics on the vertical axes.
-pub(super) const RESPONSE: [&str; 2] = ["p50", "p99"];
+const RESPONSE: [&str; 2] = ["p50", "p99"];
 /// Further metrics where some replicas merge.
 const MERGING: [&str; 2] = ["staleness-p99", "wire-bytes"];
 
 /// Returns the section, if any point answered commands under several loads.
-pub(super) fn section(group: &Group, slo: &SloLines, layout: &mut PageLayout) -> Option<Section> {
+pub(super) fn section(group: &Group, question: &Question, slo: &SloLines, layout: &mut PageLayout) -> Option<Section> {
     let overloads = Overloads::of(group);
     // A leader that only overload deposes does not split its line.
     let held = grouped(group.points.iter().filter(|point| !overloads.contains(point)), |point| curve_of(&point.at));
@@ -30,22 +30,32 @@ pub(super) fn section(group: &Group, slo: &SloLines, layout: &mut PageLayout) ->
     let mut arrangements = group.arrange(&along, Direction::Columns);
     // A single load makes no line; tables compare protocols and settings there.
     arrangements.retain(|arrangement| arrangement.lines().any(|line| has_loads(&line.points)));
-    let charts = layout.add("latency", arrangements.into_iter().map(|each| (plots(&each, &overloads, slo), each)));
+    let drawn = arrangements.into_iter().map(|each| (plots(&each, question, &overloads, slo), each));
+    let charts = layout.add("latency", drawn);
     let text = "Each line follows the offered load; where it bends back, more load lowered the throughput. Markers \
                 are medians over the repetitions, or trimmed geometric means of ten or more. Whiskers are their range \
                 or interval.";
     Section { charts, ..Section::new("latency", "Latency and throughput", &[text]) }.unless_empty()
 }
 
-fn plots(arrangement: &Arrangement<'_>, overloads: &Overloads, slo: &SloLines) -> Vec<Plot> {
+/// Returns true for a latency that these charts can draw.
+pub(super) fn is_latency(metric: Metric) -> bool {
+    metric.place.contains("/response_ns/")
+}
+
+fn plots(arrangement: &Arrangement<'_>, question: &Question, overloads: &Overloads, slo: &SloLines) -> Vec<Plot> {
     let has_staleness = arrangement.points().any(|point| point.value(Metric::known(MERGING[0])).is_some());
     let names = RESPONSE.iter().chain(MERGING.iter().filter(|_| has_staleness));
     let mut metrics: Vec<Metric> = names.map(|name| Metric::known(name)).collect();
-    metrics.extend(slo.percentiles().filter(|metric| !RESPONSE.contains(&metric.name)));
+    for metric in question.metrics.iter().copied().chain(slo.metrics()).filter(|&metric| is_latency(metric)) {
+        if !metrics.contains(&metric) && arrangement.points().any(|point| point.value(metric).is_some()) {
+            metrics.push(metric);
+        }
+    }
     metrics.into_iter().map(|metric| plot(arrangement, metric, overloads, slo)).collect()
 }
 
-fn plot(
+pub(super) fn plot(
     Arrangement { legend, panels, .. }: &Arrangement<'_>,
     measure: Metric,
     overloads: &Overloads,

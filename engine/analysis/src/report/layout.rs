@@ -1,10 +1,10 @@
 //! Layout of a report: the sections that come first, the panels of each plot, and the coordinates by which filters choose.
 //!
 //! - The title is the config's question, or else a question about its axes.
-//! - The findings follow it as labelled lines. Those that a terminal leaves out are folded.
-//! - Lines over the numeric axes come first, and a bar chart for each metric of the answer. After lines, the bars are
-//!   folded. A phone shows only the first bar chart. The first table has the answer's first metric, and begins with the
-//!   question's.
+//! - The first screen has the verdict on each condition of the SLO, the decision, the best candidates and one chart. The other
+//!   findings follow as labelled lines. Those that a terminal leaves out are folded.
+//! - Lines over the numeric axes come next. Sections that would bring the page to more than ten charts are folded. The first table
+//!   has the answer's first metric, and begins with the question's.
 //! - The links at the top stay in view, and unfold their section. A badge unfolds its explanation.
 //! - Sections with the same axis follow the same filter, whose `all` shows every value. With several numeric axes, the
 //!   filter `x-axis` chooses the horizontal one. A table of results with more than 12 rows has filters of its own.
@@ -23,16 +23,19 @@ use std::collections::BTreeMap;
 use quorumbench_config::sorting::SharedSort;
 use serde::Serialize;
 
-use super::document::{Chart, ChartGroup, LegendEntry};
+use super::document::{Chart, ChartGroup, LegendEntry, Section};
 use super::material::{Arrangement, ChartCoordinate, Direction, with_detail};
 use super::plot::{Charts, Plot};
+use super::quantity::X_AXIS;
 use super::signs;
-use super::slo::SloLine;
+use super::slo::{SloLine, Tally};
 use super::style::Style;
 use crate::lines::Line;
 use crate::lists::grouped;
 use crate::points::RATE;
 
+/// Most charts that a page shows before the reader unfolds a section.
+const MAX_CHARTS: usize = 10;
 const MAX_COLUMNS: usize = 4;
 /// Width and height of a panel that has no neighbours.
 const ONLY_PANEL: [f64; 2] = [460.0, 260.0];
@@ -45,9 +48,11 @@ pub(super) struct PageLayout {
     /// The number of first sentences of the answer that name a system which was measured.
     pub(super) subjects: usize,
     /// The findings of each run. A page without any shows the sentences of its answer.
-    pub(super) findings: Vec<Vec<Line>>,
+    pub(super) findings: Vec<RunFindings>,
     /// Ids of the sections that the page shows before all others.
     pub(super) leading: Vec<&'static str>,
+    /// Ids of the sections whose charts are folded.
+    pub(super) folded: Vec<&'static str>,
     /// Id of the section whose first table is shown below the answer.
     pub(super) results: Option<&'static str>,
     /// Layout of each group of charts, by its id.
@@ -56,6 +61,15 @@ pub(super) struct PageLayout {
     pub(super) caption: String,
     /// The limits that plots and bar charts show, by their ids.
     pub(super) slos: BTreeMap<String, SloLine>,
+}
+
+/// The findings of one run.
+#[derive(Clone, Debug, Serialize)]
+pub(super) struct RunFindings {
+    pub(super) lines: Vec<Line>,
+    pub(super) slo: Vec<Tally>,
+    /// A table of the points, the best first; `None` if there are no settings to rank.
+    pub(super) candidates: Option<Line>,
 }
 
 /// Layout of a group, whose charts are the panels of its first plot, then those of the second, and so on.
@@ -96,6 +110,7 @@ impl PageLayout {
             subjects: 0,
             findings: Vec::new(),
             leading: Vec::new(),
+            folded: Vec::new(),
             results,
             groups: BTreeMap::new(),
             caption: String::new(),
@@ -124,6 +139,34 @@ impl PageLayout {
             groups.push(ChartGroup { id, title: arrangement.title, legend: arrangement.legend, charts });
         }
         groups
+    }
+
+    /// Folds each section whose charts no longer fit among the first ten. Each panel counts as one.
+    pub(super) fn fold(&mut self, sections: &[Section]) {
+        let mut ordered: Vec<&Section> = sections.iter().filter(|section| !self.folded.contains(&section.id)).collect();
+        ordered
+            .shared_sort_by_key(|section| self.leading.iter().position(|id| *id == section.id).unwrap_or(usize::MAX));
+        let mut shown = 0;
+        for section in ordered {
+            let count =
+                section.bars.len() + self.opening(&section.charts).iter().map(|it| it.charts.len()).sum::<usize>();
+            if shown + count <= MAX_CHARTS {
+                shown += count;
+            } else {
+                self.folded.push(section.id);
+            }
+        }
+    }
+
+    /// Returns the groups that a section shows before any filter is set. The page's `Gallery` follows the same rule.
+    pub(super) fn opening<'a>(&self, groups: &'a [ChartGroup]) -> Vec<&'a ChartGroup> {
+        let value = |group: &ChartGroup, axis: &str| {
+            self.groups[&group.id].coordinates.iter().find(|it| it.axis == axis).map(|it| &it.value)
+        };
+        let along_first = groups.iter().filter(|group| value(group, X_AXIS) == value(&groups[0], X_AXIS));
+        let Some(opening) = along_first.max_by_key(|group| self.groups[&group.id].priority) else { return Vec::new() };
+        let agrees = |it: &ChartCoordinate| value(opening, &it.axis).is_none_or(|value| *value == it.value);
+        groups.iter().filter(|group| self.groups[&group.id].coordinates.iter().all(agrees)).collect()
     }
 
     /// Returns the groups that repeat another one at a different rate. Of those, a section opens at the one that is left out here.

@@ -81,7 +81,17 @@ impl Group {
 
     /// Arranges the points for charts whose lines run `along` some axes. Open and closed loops have separate charts.
     pub(super) fn arrange(&self, along: &[&str], direction: Direction) -> Vec<Arrangement<'_>> {
-        let mut loops = grouped(&self.points, |point| point.is_closed());
+        self.arrange_some(self.points.iter().collect(), along, direction)
+    }
+
+    /// Does the same for some of the points.
+    pub(super) fn arrange_some<'p>(
+        &self,
+        points: Vec<&'p Point>,
+        along: &[&str],
+        direction: Direction,
+    ) -> Vec<Arrangement<'p>> {
+        let mut loops = grouped(points, |point| point.is_closed());
         loops.shared_sort_by_key(|(is_closed, _)| *is_closed);
         let axes = self.axes_but(along);
         let overloads = Overloads::of(self);

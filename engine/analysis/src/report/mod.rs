@@ -36,33 +36,36 @@ mod page;
 mod percentiles;
 mod plot;
 mod quantity;
+mod questions;
 mod setup;
 mod signs;
 mod slo;
 mod stages;
 mod style;
+mod summary;
 mod svg;
 mod sweep;
 mod tables;
 mod timeline;
 mod trials;
 
-use document::{ReportDocument, Section};
+use document::{ChartGroup, ReportDocument, Section};
 use doubts::Overloads;
 use layout::PageLayout;
 pub use plot::Charts;
+use questions::question;
 use slo::SloLines;
 use sweep::Sweep;
 use tables::Precedence;
 
-use super::answer::{capitalized, charted, parts};
+use super::answer::{Answer, capitalized, parts};
 use super::breakdowns::BREAKDOWNS;
 use super::conditions::Conditions;
 use super::limits::Limits;
 use super::lines::as_markdown;
 use super::markdown::escaped;
 pub use super::points::BadLine;
-use super::points::{RUN, groups, run_names};
+use super::points::{Group, groups, run_names};
 
 /// Id of the charts of a search.
 pub const SEARCH: &str = "search";
@@ -86,51 +89,49 @@ impl Report {
     /// # Errors
     /// [`BadLine`] if a result line does not match its schema.
     pub fn of(runs: &[StoredRun]) -> Result<Self, BadLine> {
+        let answer = |run| Answer::of(run, Limits::of_run(run).as_ref());
+        let answers: Vec<Answer> = runs.iter().map(answer).collect::<Result<_, _>>()?;
         let groups = groups(runs)?;
-        let (commands, of_trials) = groups.split_first().expect("commands have a group");
-        let question = question(runs);
-        let parts = parts(&groups, &question, runs.first().and_then(Limits::of_run).as_ref());
+        let commands = &groups[0];
+        let (question, limits) = (question(runs), runs.first().and_then(Limits::of_run));
+        let parts = parts(&groups, &question, limits.as_ref());
+        let limited = limits.iter().flat_map(Limits::metrics).filter(|metric| metric.is_speed());
         let precedence = Precedence {
-            asked: runs.iter().flat_map(|run| Question::in_resolved(&run.manifest["spec"]).metrics).collect(),
+            asked: runs
+                .iter()
+                .flat_map(|run| Question::in_resolved(&run.manifest["spec"]).metrics)
+                .chain(limited)
+                .collect(),
             answered: parts.iter().flatten().map(|cells| cells.metric).collect(),
         };
         let mut tables = tables::sections(&groups, &precedence).into_iter();
         let results = tables.next();
         let mut layout = PageLayout::new(run_names(runs), results.as_ref().map(|section| section.id));
         layout.caption = caption(&Conditions::of_runs(runs));
-        let slo = SloLines::of(runs);
-        let has_faults = commands.results().any(|result| !result.faults.is_empty());
+        let alike = questions::alike(runs, &answers);
+        let mut sections = vec![questions::summary(runs, &answers, &alike, &groups, &mut layout)?];
+        layout.leading.extend(sections.iter().flatten().map(|section| section.id));
         let mut notes = Vec::new();
-        let course = timeline::section(runs, commands, &mut layout, &mut notes);
-        let (course_of_fault, course) = if has_faults { (course, None) } else { (None, course) };
-        let latency = latency::section(commands, &slo, &mut layout);
-        let sweeps: Vec<Sweep<'_>> = groups.iter().map(|group| Sweep::new(group, &question, &slo)).collect();
-        let capacity = capacity::section(commands, &mut layout);
-        let sweep = sweep::section(&sweeps, &mut layout);
-        let growths: Vec<Section> = sweeps.iter().filter_map(|sweep| sweep.growth(&mut layout)).collect();
-        let trade_off = sweeps.iter().find_map(|sweep| sweep.trade_off(&mut layout));
-        let (second, later) = growths.split_at(if trade_off.is_some() { growths.len() } else { 0 });
-        let answering = later.iter().filter(|growth| precedence.answered.iter().any(|metric| metric.name == growth.id));
-        // A sweep shows one rate at a time, and so says less than the highest rates.
-        let first = latency.iter().chain(&trade_off).chain(second);
-        let leading = first.chain(capacity.as_ref().or(sweep.as_ref())).chain(answering);
-        layout.leading = leading.map(|section| section.id).collect();
-        let mut sections = vec![
-            bars::section(&charted(&groups, &question, parts), &Overloads::of(commands), &slo, &mut layout),
-            results,
-        ];
-        sections.extend(BREAKDOWNS.iter().map(|breakdown| breakdowns::section(breakdown, commands)));
-        sections.extend([course_of_fault, latency, percentiles::section(commands, &mut layout), course]);
-        sections.push(trade_off);
-        sections.extend(of_trials.iter().map(|group| trials::coverage(group, &mut layout)));
-        sections.extend([capacity, sweep].into_iter().chain(growths.into_iter().map(Some)));
-        sections.extend([stages::section(commands), stages::limits(commands)]);
+        if alike.len() > 1 {
+            sections.push(results);
+        } else {
+            let slo = SloLines::of(runs);
+            let cells = bars::charted(&groups, &question, parts);
+            sections.extend([bars::section(&cells, &Overloads::of(commands), &slo, &mut layout), results]);
+            sections.extend(BREAKDOWNS.iter().map(|breakdown| breakdowns::section(breakdown, commands)));
+            sections.extend(lines(runs, &groups, &slo, &precedence, &mut layout, &mut notes));
+            sections.push(stages::section(commands));
+            // These bars repeat the charts before them.
+            layout.folded.extend((!layout.leading.is_empty()).then_some(bars::ANSWER));
+        }
+        sections.push(stages::limits(commands));
         sections.extend(tables.map(Some));
         sections.extend([grids::matrix(commands), grids::heatmaps(&groups)]);
         let unused = setup::unused_hardware(&groups);
         sections.extend([setup::warnings(&groups), setup::config(runs)]);
         sections.extend([setup::host(runs, &unused), setup::doctor(runs, &unused)]);
-        let document = answer::document(runs, &groups, sections.into_iter().flatten().collect(), &mut layout)?;
+        let document = answer::document(runs, answers, &groups, sections.into_iter().flatten().collect(), &mut layout);
+        layout.fold(&document.sections);
         let mut unsaved = BTreeSet::new();
         if commands.points.iter().any(|point| point.is_searched) {
             let repeats = document.sections.iter().flat_map(|section| layout.at_other_rates(&section.charts));
@@ -153,25 +154,38 @@ impl Report {
     fn markdown(&self) -> Option<String> {
         let Self { document, layout, .. } = self;
         let mut text = format!("### {}\n\n", escaped(&document.title));
-        for (lines, run) in layout.findings.iter().zip(&layout.runs) {
+        for (findings, run) in layout.findings.iter().zip(&layout.runs) {
             if layout.findings.len() > 1 {
                 let _ = writeln!(text, "#### {}\n", escaped(run));
             }
-            text += &as_markdown(lines);
+            text += &as_markdown(&findings.lines);
         }
         (!layout.findings.is_empty()).then(|| text.trim_end().to_owned() + "\n")
     }
 
-    /// Renders the charts as SVG, each with a name for its file. Charts that differ only in their points, such as cluster sizes,
+    /// Renders all charts as SVG, each with a name for its file. Charts that differ only in their points, such as cluster sizes,
     /// are the panels of one image. Of the rates that a run has chosen itself, each kind of chart shows one.
     pub fn charts(&self) -> Vec<(String, String)> {
-        let bars = self.document.sections.iter().flat_map(|section| {
+        let charts = self.document.sections.iter().flat_map(|section| &section.charts);
+        self.images(
+            self.document.sections.iter().collect(),
+            charts.filter(|it| !self.unsaved.contains(&it.id)).collect(),
+        )
+    }
+
+    /// Renders only the charts that the page shows when it opens.
+    pub fn first_charts(&self) -> Vec<(String, String)> {
+        let sections = self.document.sections.iter().filter(|section| !self.layout.folded.contains(&section.id));
+        self.images(sections.clone().collect(), sections.flat_map(|it| self.layout.opening(&it.charts)).collect())
+    }
+
+    /// Renders the bars of some sections, and some groups of line charts.
+    fn images(&self, sections: Vec<&Section>, charts: Vec<&ChartGroup>) -> Vec<(String, String)> {
+        let bars = sections.into_iter().flat_map(|section| {
             let draw = if section.id == stages::STAGES { svg::stacks } else { svg::bars };
             section.bars.iter().map(move |bars| (bars.id.clone(), draw(bars, &self.layout)))
         });
-        let charts = self.document.sections.iter().flat_map(|section| &section.charts);
-        let charts = charts.filter(|group| !self.unsaved.contains(&group.id));
-        bars.chain(charts.flat_map(|group| svg::plots(group, &self.layout))).collect()
+        bars.chain(charts.into_iter().flat_map(|group| svg::plots(group, &self.layout))).collect()
     }
 
     /// Writes the page atomically to the file at `path`; pipes and devices are written into instead.
@@ -189,6 +203,37 @@ impl Report {
     }
 }
 
+/// Returns the sections with line charts, and records those that come before the table of results.
+fn lines(
+    runs: &[StoredRun],
+    groups: &[Group],
+    slo: &SloLines,
+    precedence: &Precedence,
+    layout: &mut PageLayout,
+    notes: &mut Vec<String>,
+) -> Vec<Option<Section>> {
+    let (commands, of_trials) = groups.split_first().expect("commands have a group");
+    let (question, limits) = (question(runs), runs.first().and_then(Limits::of_run));
+    let has_faults = commands.results().any(|result| !result.faults.is_empty());
+    let course = timeline::section(runs, commands, layout, notes);
+    let (course_of_fault, course) = if has_faults { (course, None) } else { (None, course) };
+    let latency = latency::section(commands, &question, slo, layout);
+    let sweeps: Vec<Sweep<'_>> =
+        groups.iter().map(|group| Sweep::new(group, &question, limits.as_ref(), slo)).collect();
+    let capacity = capacity::section(commands, layout);
+    let sweep = sweep::section(&sweeps, layout);
+    let growths: Vec<Section> = sweeps.iter().filter_map(|sweep| sweep.growth(layout)).collect();
+    let trade_off = sweeps.iter().find_map(|sweep| sweep.trade_off(layout));
+    let answering = growths.iter().filter(|growth| precedence.answered.iter().any(|metric| metric.name == growth.id));
+    // A sweep shows one rate at a time, and so says less than the highest rates.
+    let leading = latency.iter().chain(&trade_off).chain(capacity.as_ref().or(sweep.as_ref())).chain(answering);
+    layout.leading.extend(leading.map(|section| section.id));
+    let mut sections = vec![course_of_fault, latency, percentiles::section(commands, layout), course, trade_off];
+    sections.extend(of_trials.iter().map(|group| trials::coverage(group, layout)));
+    sections.extend([capacity, sweep].into_iter().chain(growths.into_iter().map(Some)));
+    sections
+}
+
 fn is_partial(runs: &[StoredRun]) -> bool {
     runs.iter().any(|run| run.unfinished().is_some())
 }
@@ -197,13 +242,4 @@ fn is_partial(runs: &[StoredRun]) -> bool {
 fn caption(conditions: &Conditions) -> String {
     const MAX_SETTINGS: usize = 14;
     capitalized(&conditions.text(MAX_SETTINGS)) + "."
-}
-
-/// Returns the first run's question, under which several runs are compared with each other.
-fn question(runs: &[StoredRun]) -> Question {
-    let mut question = runs.first().map(super::answer::question_of).unwrap_or_default();
-    if !question.by.is_empty() {
-        question.by.insert(0, vec![RUN.to_owned()]);
-    }
-    question
 }

@@ -73,7 +73,7 @@ impl<'a> Quantity<'a> {
     }
 
     /// Gives a line of its own to each value that is no number, such as `off` or one left to the program.
-    fn separate_levels(&self, Arrangement { legend, panels, .. }: &mut Arrangement<'_>) {
+    pub(super) fn separate_levels(&self, Arrangement { legend, panels, .. }: &mut Arrangement<'_>) {
         for panel in panels {
             let mut levels = Vec::new();
             for line in &mut panel.lines {
@@ -100,7 +100,7 @@ pub(super) fn key_of(legend: &mut Vec<LegendEntry>, entry: LegendEntry) -> usize
 }
 
 /// Name of the filter that chooses among quantities.
-const X_AXIS: &str = "x-axis";
+pub(super) const X_AXIS: &str = "x-axis";
 /// Last words of the axes whose numbers name something, and measure nothing.
 const IDENTIFIERS: [&str; 7] = [RUN, LED_BY, "leader", "case", "target", "from", "to"];
 /// Labels of the axes whose names are unclear outside their section of a config.

@@ -36,8 +36,8 @@ pub(super) fn section(group: &Group) -> Option<Section> {
     let text = "Each bar shows the repetition whose mean latency is the median. `client`: waiting to be sent. \
                 `queue`: at the leader, until its window had room. `commit`: followers, their links and disks; the mean \
                 shows the disks apart. \
-                `apply`: applying and responding. `network`: to the leader and back. A bar with an arrow is \
-                overloaded, and shrunk to fit.";
+                `apply`: applying and responding. `network`: to the leader and back. `reads`: those that bypass the \
+                log. A bar with an arrow is overloaded, and shrunk to fit.";
     Section { bars, ..Section::new(STAGES, "Stages", &[text]) }.unless_empty()
 }
 
@@ -62,12 +62,11 @@ fn chart(id: String, title: String, stacks: &[Stack]) -> Bars {
     };
     let max = longest(false).or(longest(true)).unwrap_or_default().max(1.0);
     let entry = |name: &str, colour| LegendEntry { name: name.into(), colour, dash: 0 };
-    let colours = (0..NAMES.len() - 1).chain([COLOURS]);
-    let mut legend: Vec<_> = NAMES.into_iter().zip(colours).map(|(name, colour)| entry(name, colour)).collect();
+    let mut legend: Vec<_> = NAMES.into_iter().map(|(name, colour)| entry(name, colour)).collect();
     let commit = StageTimes::COMMIT;
     let has_disks = stacks.iter().any(|stack| stack.disk_ns.is_some());
     if has_disks {
-        legend.splice(commit..=commit, [entry("commit: network", commit), entry("commit: disk", NAMES.len() - 1)]);
+        legend.splice(commit..=commit, [entry("commit: network", commit), entry("commit: disk", DISK_COLOUR)]);
     }
     let row = |stack: &Stack| {
         let mut values: Vec<f64> = stack.times.named().into_iter().map(|(_, ns)| ns).collect();
@@ -134,8 +133,10 @@ fn nodes(group: &Group) -> Table {
     }
 }
 
-/// Names of the stages, in the order of [`StageTimes`].
-const NAMES: [&str; 6] = ["client", "queue", "commit", "apply", "network", "unattributed"];
+/// Names and colours of the stages, in the order of [`StageTimes`].
+const NAMES: [(&str, usize); 7] =
+    [("client", 0), ("queue", 1), ("commit", 2), ("apply", 3), ("network", 4), ("reads", 6), ("unattributed", COLOURS)];
+const DISK_COLOUR: usize = 5;
 const MAX_CHARTS: usize = 48;
 const MAX_ROWS: usize = 100;
 const MAX_NODES: usize = 2000;

@@ -15,6 +15,7 @@ use super::quantity::{Quantity, key_of};
 use super::slo::SloLines;
 use super::{extent, latency};
 use crate::answer::{Cells, parts};
+use crate::limits::Limits;
 use crate::points::{Group, LED_BY, LOAD, Point, PointId};
 
 /// Axis for the number of nodes.
@@ -52,7 +53,13 @@ pub(super) fn section(sweeps: &[Sweep<'_>], layout: &mut PageLayout) -> Option<S
 }
 
 impl<'a> Sweep<'a> {
-    pub(super) fn new(group: &'a Group, question: &Question, slo: &'a SloLines) -> Self {
+    /// Creates a sweep without metrics, which draws only those that it is given.
+    pub(super) fn empty(group: &'a Group, slo: &'a SloLines) -> Self {
+        let (quantities, metrics, cells) = Default::default();
+        Self { group, quantities, metrics, overloads: Overloads::of(group), slo, cells }
+    }
+
+    pub(super) fn new(group: &'a Group, question: &Question, limits: Option<&Limits>, slo: &'a SloLines) -> Self {
         let asked = question.by.concat();
         let mut axes = group.axes_but(&[LED_BY]);
         axes.shared_sort_by_key(|axis| {
@@ -62,16 +69,9 @@ impl<'a> Sweep<'a> {
         // An answer holds the axes that its question leaves out at one value, and the charts show all values.
         let others = axes.iter().filter(|axis| !asked.contains(&axis.name)).map(|axis| vec![axis.name.clone()]);
         let by = question.by.iter().cloned().chain(others).collect();
-        let parts = parts(std::slice::from_ref(group), &Question { by, ..question.clone() }, None);
+        let parts = parts(std::slice::from_ref(group), &Question { by, ..question.clone() }, limits);
         let quantities = axes.into_iter().filter_map(Quantity::of).collect();
-        let mut sweep = Self {
-            group,
-            quantities,
-            metrics: Vec::new(),
-            overloads: Overloads::of(group),
-            slo,
-            cells: BTreeMap::new(),
-        };
+        let mut sweep = Self { quantities, ..Self::empty(group, slo) };
         parts.iter().flatten().for_each(|cells| sweep.record(cells));
         sweep
     }
@@ -153,22 +153,25 @@ impl<'a> Sweep<'a> {
         let mut plots = Vec::new();
         for &metric in self.metrics.iter().filter(|&&metric| !self.has_own_section(metric, quantity)) {
             if arrangement.points().any(|point| self.cells.contains_key(&(metric.name, point.id()))) {
-                let contents = self.contents(metric, quantity, arrangement);
-                plots.extend(self.plot(
-                    heading_of(metric, &quantity.axis.label),
-                    &label_of(metric),
-                    metric,
-                    quantity,
-                    contents,
-                ));
+                plots.extend(self.plot_of(metric, quantity, arrangement));
             }
         }
         plots
     }
 
+    pub(super) fn plot_of(
+        &self,
+        metric: Metric,
+        quantity: &Quantity<'_>,
+        arrangement: &mut Arrangement<'_>,
+    ) -> Option<Plot> {
+        let contents = self.contents(metric, quantity, arrangement);
+        self.plot(heading_of(metric, &quantity.axis.label), &label_of(metric), metric, quantity, contents)
+    }
+
     fn has_own_section(&self, metric: Metric, quantity: &Quantity<'_>) -> bool {
         let is_growth = self.group.family.growth.as_ref().is_some_and(|growth| growth.metric == metric.name);
-        is_growth && quantity.name == NODES || latency::RESPONSE.contains(&metric.name) && LOAD.contains(&quantity.name)
+        is_growth && quantity.name == NODES || latency::is_latency(metric) && LOAD.contains(&quantity.name)
     }
 
     fn contents(&self, metric: Metric, quantity: &Quantity<'_>, arrangement: &mut Arrangement<'_>) -> Vec<Content> {

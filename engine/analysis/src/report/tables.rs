@@ -16,7 +16,7 @@ const OF_FAULTS: &str = "timeline";
 
 /// Metrics that the tables of a report give precedence to.
 pub(super) struct Precedence {
-    /// Metrics that the configs name. They are the first columns.
+    /// Metrics that the configs name, and the times and rates of the SLO. They are the first columns.
     pub(super) asked: Vec<Metric>,
     /// Metrics of the answer. They have intervals, and decide the order of tables.
     pub(super) answered: Vec<Metric>,

@@ -9,13 +9,14 @@ use std::sync::atomic::AtomicBool;
 use std::time::{Instant, SystemTime};
 
 use clap::{ArgGroup, Args};
-use quorumbench_analysis::compare::cli::{gate, metric, percent};
+use quorumbench_analysis::compare::cli::{gate, metric};
 use quorumbench_analysis::compare::judgement::Request;
 use quorumbench_analysis::compare::{
     Build, Design, InterleaveError, InterleaveFailure, Interleaving, SIDES, UntilKnown, end_with_conductor,
     interleave_rates, least_observations, store_failure,
 };
 use quorumbench_analysis::limits::Limits;
+use quorumbench_analysis::thresholds::Threshold;
 use quorumbench_analysis::verdict::{FailOn, Failure, Verdict};
 use quorumbench_config::bundled;
 use quorumbench_config::spec::keys::RATE;
@@ -130,8 +131,8 @@ pub(crate) struct RunArgs {
     compared: Vec<Metric>,
     /// Tolerated change with --interleave: a smaller one counts as neither better nor worse [default: 5%, and 1% for
     /// instructions]
-    #[arg(long, value_name = "PERCENT", value_parser = percent, requires = BASE)]
-    threshold: Option<f64>,
+    #[arg(long, value_name = "[WHAT=]PERCENT", value_parser = Threshold::parse, requires = BASE)]
+    threshold: Vec<Threshold>,
     /// With `inconclusive`, any inconclusive or doubtful row leaves the comparison with a base undecided
     #[arg(long, value_name = "RESULT", default_value = "worse", requires = BASE)]
     fail_on: FailOn,
@@ -474,7 +475,8 @@ impl RunArgs {
             let line = progress::turn_text(turn, turns, &format!(": {}", SIDES[side]), began);
             line.iter().for_each(|line| note(line));
         };
-        let request = Request { metrics: self.compared.clone(), threshold: self.threshold, ..Request::default() };
+        let request =
+            Request { metrics: self.compared.clone(), thresholds: self.threshold.clone(), ..Request::default() };
         let precisions = &|base: &_, new: &_| request.precisions(base, new);
         let until = spec.stopping_rule().map(|rule| UntilKnown { rule, precisions, began: started });
         let sides = interleave_rates(&plan, &builds, searched.is_some(), until, &out, interrupted, progress);

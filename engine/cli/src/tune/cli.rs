@@ -7,10 +7,10 @@ use std::sync::atomic::AtomicBool;
 use std::time::SystemTime;
 
 use clap::Args;
-use quorumbench_analysis::compare::cli::percent;
 use quorumbench_analysis::lines::as_texts;
 use quorumbench_analysis::report::Report;
 use quorumbench_analysis::report::cli::{report_in, store};
+use quorumbench_analysis::thresholds::percent;
 use quorumbench_analysis::verdict::{Failure, Verdict};
 use quorumbench_config::bundled;
 use quorumbench_config::sorting::InsertAll;

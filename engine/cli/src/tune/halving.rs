@@ -122,15 +122,15 @@ pub(super) fn by_value(search: &mut Search<'_>, candidates: &[Settings]) -> Resu
 
 /// Ranks the candidates by a short run: those that hold the SLO by their values, then the others by how far they miss it.
 fn rank(search: &mut Search<'_>, candidates: &[Settings], length: f64) -> Result<Vec<Settings>, Stopped> {
-    let slo = &search.plan.slo;
+    let (plan, slo) = (search.plan, &search.plan.slo);
     let mut ranked = search.each(candidates, &|search, settings| {
         let (load, seconds) = search.objective.load(length);
         let (seen, verdict) = search.run(SearchPhase::Halving, settings, load, seconds, 0)?;
         let excess = if verdict == SloVerdict::Held { 0.0 } else { slo.excess(&seen).max(f64::MIN_POSITIVE) };
         Ok(((excess, search.objective.value_and_delay(&seen).0), settings.clone()))
     })?;
-    ranked.shared_sort_by(|((excess, value), _), ((more, others), _)| {
-        excess.total_cmp(more).then(value.total_cmp(others))
+    ranked.shared_sort_by(|((excess, value), one), ((more, others), other)| {
+        excess.total_cmp(more).then(value.total_cmp(others)).then(plan.tie_rank(one).total_cmp(&plan.tie_rank(other)))
     });
     Ok(ranked.into_iter().map(|(_, settings)| settings).collect())
 }

@@ -180,7 +180,7 @@ impl<'a> Runner<'a> {
     }
 
     fn run(&self, trial: &TuneTrial, out: &Path, interrupted: &AtomicBool) -> Result<Observation, TrialError> {
-        let spec = self.space.experiment(trial)?;
+        let spec = self.space.experiment(trial, self.slo)?;
         // Only a check counts the writes that a log has lost.
         let check = self.slo.names("lost") || run::check::is_implied(&spec);
         let experiment = Experiment { spec: &spec, config: self.config, out, command_line: typed(), check };

@@ -133,7 +133,7 @@ impl Objective {
         matches!(self.goal, Goal::MaxThroughput)
     }
 
-    /// Returns true if the search lowers the cost of a trade-off. Of equally cheap settings, the fastest is then the best.
+    /// Returns true if the search lowers the cost of a trade-off. Of equally cheap settings with one interval, the fastest is the best.
     pub(super) fn lowers_cost(self) -> bool {
         self.second.is_some() && matches!(self.goal, Goal::Metric(metric) if metric.scale == Scale::Bytes)
     }

@@ -121,7 +121,10 @@ fn finding(plan: &Plan, objective: Objective, contenders: &[Contender], whole: &
     let confirmed = contenders.iter().filter(|each| !each.is_default && holds(each));
     let worth = |each: &Contender| objective.worth(each.value().unwrap_or_default());
     let delay = |each: &Contender| each.level().map_or(f64::INFINITY, |level| level.delay);
-    let by_worth = |a: &&Contender, b: &&Contender| worth(a).total_cmp(&worth(b)).then(delay(b).total_cmp(&delay(a)));
+    let on_tie = |a: &&Contender, b: &&Contender| {
+        plan.tie_rank(&b.settings).total_cmp(&plan.tie_rank(&a.settings)).then(delay(b).total_cmp(&delay(a)))
+    };
+    let by_worth = |a: &&Contender, b: &&Contender| worth(a).total_cmp(&worth(b)).then(on_tie(a, b));
     let is_better = |each: &&Contender| match &each.versus_default {
         Some(versus) if default_holds => versus.better,
         _ => !default_holds && (default_fails || is_open),
@@ -131,8 +134,8 @@ fn finding(plan: &Plan, objective: Objective, contenders: &[Contender], whole: &
         let tolerance = plan.least_gain(objective);
         let is_as_good = |each: &&Contender| worth(best) - worth(each) < tolerance * worth(best).abs();
         if objective.lowers_cost() {
-            let fastest = better.iter().copied().filter(is_as_good).min_by(|a, b| delay(a).total_cmp(&delay(b)));
-            return TuneConclusion::Found { settings: fastest.unwrap_or(best).settings.clone() };
+            let best = better.iter().copied().filter(is_as_good).max_by(on_tie).unwrap_or(best);
+            return TuneConclusion::Found { settings: best.settings.clone() };
         }
         // Prefers the default of a key that gains nothing.
         let plainer = better.iter().copied().filter(|each| is_plainer(&each.settings, &best.settings, &plan.default));

@@ -2,7 +2,9 @@
 
 use std::sync::atomic::AtomicBool;
 
+use quorumbench_analysis::amount;
 use quorumbench_config::sorting::SharedSort;
+use quorumbench_config::spec::metrics::Metric;
 use quorumbench_protocols::Prng;
 
 use super::confirm::{self, Contender};
@@ -45,6 +47,14 @@ impl Plan {
         if let Some(default) = outcome.contenders.iter().find(|each| each.is_default) {
             self.default = default.settings.clone();
         }
+    }
+
+    /// Returns a number that orders settings which tie on the goal, the best first. A round of gossip wakes every node up, which no
+    /// goal counts. Under an SLO on speed, the longest interval therefore wins, as in a run's answer, and otherwise the current one.
+    pub(super) fn tie_rank(&self, settings: &Settings) -> f64 {
+        let [own, current] =
+            [settings, &self.default].map(|it| it.get("gossip.interval").and_then(amount).unwrap_or(1.0));
+        if self.slo.metrics().any(Metric::is_speed) { -own } else { (own / current).ln().abs() }
     }
 
     /// Returns the gain that is too small to matter. The values of a key are exact.

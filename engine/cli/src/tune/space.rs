@@ -243,9 +243,18 @@ impl Space {
     }
 
     /// Returns the experiment for a trial: one point, measured once.
-    pub(super) fn experiment(&self, trial: &TuneTrial) -> Result<Spec, SpecError> {
+    pub(super) fn experiment(&self, trial: &TuneTrial, slo: &Slo) -> Result<Spec, SpecError> {
         let mut sets: Vec<String> = trial.settings.overrides().collect();
         sets.extend([format!("run.seed={}", trial.seed), "run.repetitions=1".into()]);
+        // A run measures the time to an unlisted share of the nodes only if its config names that.
+        if slo.metrics().any(|metric| metric.percent_of_nodes().is_some()) {
+            sets.push(format!("question.slo={}", serde_json::json!(slo.to_string())));
+        }
+        if let Goal::Metric(metric) = self.objective.goal
+            && metric.percent_of_nodes().is_some()
+        {
+            sets.push(format!("question.metrics=['{}']", metric.name));
+        }
         match trial.load {
             TrialLoad::Epidemics { trials } => sets.push(format!("{}={trials}", self.point().trials().0.full())),
             TrialLoad::Closed => sets.extend(self.steady_load().into_iter().chain(["load.arrival=closed".into()])),
@@ -294,7 +303,10 @@ impl Space {
             seed: 0,
         };
         // A run that is no valid config sends nothing, and the search reports it.
-        self.candidates.iter().filter_map(|settings| self.experiment(&trial(settings)).ok()).collect()
+        self.candidates
+            .iter()
+            .filter_map(|settings| self.experiment(&trial(settings), &Slo::without_limits()).ok())
+            .collect()
     }
 
     /// Returns the overrides that keep faults from changing the load, which a closed loop cannot do.
@@ -563,12 +575,13 @@ mod tests {
             seconds: 1.0,
             seed: 42,
         };
-        let open = space.experiment(&trial(TrialLoad::Open { rate: 1234.5 })).expect("an experiment");
+        let open =
+            space.experiment(&trial(TrialLoad::Open { rate: 1234.5 }), &Slo::without_limits()).expect("an experiment");
         let point = &open.points()[0];
         assert_eq!((open.points().len(), point.batch.commands, open.run().seed), (1, 8, 42));
         assert_eq!(point.load.arrival, Arrival::Poisson { rate: 1234.5 });
         assert_eq!((open.run().warmup, open.run().duration), (Duration::from_millis(250), Duration::from_secs(1)));
-        let closed = space.experiment(&trial(TrialLoad::Closed)).expect("an experiment");
+        let closed = space.experiment(&trial(TrialLoad::Closed), &Slo::without_limits()).expect("an experiment");
         assert!(closed.points()[0].chosen_outstanding().is_some());
     }
 
@@ -583,6 +596,8 @@ mod tests {
             seconds: 0.0,
             seed: 1,
         };
-        assert!(space.experiment(&trial).is_ok_and(|spec| !spec.points()[0].load.arrival.is_open()));
+        assert!(
+            space.experiment(&trial, &Slo::without_limits()).is_ok_and(|spec| !spec.points()[0].load.arrival.is_open())
+        );
     }
 }

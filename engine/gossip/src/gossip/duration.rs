@@ -33,7 +33,7 @@ pub(super) fn of_trials(point: &Point) -> Option<Duration> {
         return None;
     }
     let began = Instant::now();
-    simulate(&sample, 1, &AtomicBool::new(false), &mut |_| ()).ok()?;
+    simulate(&sample, &Gossip::of(&sample), 1, &AtomicBool::new(false), &mut |_| ()).ok()?;
     Some(scaled(began.elapsed(), &sample, point))
 }
 

@@ -163,6 +163,8 @@ const TIMES: &[Metric] = &[
         .rank(2),
     less("idle-bandwidth", "/timed/idle_bytes_per_s", Bytes, "bytes sent per node and second without any update")
         .rank(2).unless_zero(),
+    less("rounds-per-second", "/timed/rounds_per_s", Number, "rounds that a node starts per second, each of which wakes it up")
+        .rank(ON_REQUEST),
     less("bytes-per-second", "/timed/bytes_per_s/mean", Bytes, "bytes sent per node and second").rank(ON_REQUEST),
     less("sent-bytes", "/timed/bytes/mean", Bytes, "bytes of all messages of a trial, per node and update").rank(ON_REQUEST),
 ];

@@ -1,5 +1,7 @@
 //! Results of gossip points: the lines they add to `points.jsonl`.
 
+use std::collections::BTreeMap;
+
 use quorumbench_harness::results::{NodeHosts, PointWarning, Real, Spread, axis_text, number_or_nan, or_default};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -68,6 +70,9 @@ pub struct Timed {
     pub(super) p99: TimeToShare,
     /// The same for all.
     pub(super) all: TimeToShare,
+    /// The same for each other percentage that the question or the SLO names.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub(super) shares: BTreeMap<String, TimeToShare>,
     /// Bytes that a node sent for each update: all messages, with their heads.
     pub(super) bytes: Option<Spread>,
     /// Bytes that a node sent in a second, while the trial lasted.
@@ -78,6 +83,9 @@ pub struct Timed {
     pub(super) idle_bytes_per_s: Option<f64>,
     /// The sum of both, at `gossip.updates_per_second` updates a second.
     pub(super) node_bytes_per_s: Option<Spread>,
+    /// The rounds that a node starts in a second; absent for eager push, which has none, and in older lines.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) rounds_per_s: Option<f64>,
 }
 
 /// The time until a share of the nodes had an update.

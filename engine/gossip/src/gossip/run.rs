@@ -2,7 +2,8 @@
 
 use std::time::Duration;
 
-use quorumbench_config::spec::{Point, TransportName};
+use quorumbench_config::spec::metrics::Metric;
+use quorumbench_config::spec::{Point, Spec, TransportName};
 use quorumbench_harness::cluster::DriveError;
 use quorumbench_harness::results::PointWarning;
 use quorumbench_harness::runner::Runner;
@@ -36,7 +37,7 @@ impl Runner for Epidemics {
 }
 
 fn measure(job: &mut Job<'_>, point: &Point) -> Result<EpidemicLine, DriveError> {
-    let gossip = Gossip::of(point);
+    let gossip = Gossip { percents: asked_percents(job.experiment.spec), ..Gossip::of(point) };
     let Job { point_run: PointRun { seed, repetition, .. }, interrupted, ref mut observer, .. } = *job;
     let mut is_told = false;
     let progress = &mut |so_far: TrialProgress| {
@@ -46,10 +47,10 @@ fn measure(job: &mut Job<'_>, point: &Point) -> Result<EpidemicLine, DriveError>
         }
     };
     let (world, Summary { epidemic, reach, timed }, costs) = match point.cluster.transport {
-        TransportName::Population => ("population", simulate(point, seed, interrupted, progress)?, None),
-        TransportName::Sim => ("virtual", simulate(point, seed, interrupted, progress)?, None),
+        TransportName::Population => ("population", simulate(point, &gossip, seed, interrupted, progress)?, None),
+        TransportName::Sim => ("virtual", simulate(point, &gossip, seed, interrupted, progress)?, None),
         _ => {
-            let (summary, costs) = hosts::measure_with_costs(point, seed, interrupted, progress)?;
+            let (summary, costs) = hosts::measure_with_costs(point, &gossip, seed, interrupted, progress)?;
             ("real", summary, Some(costs))
         }
     };
@@ -74,6 +75,14 @@ fn measure(job: &mut Job<'_>, point: &Point) -> Result<EpidemicLine, DriveError>
         timed: Some(timed),
         hosts,
     })
+}
+
+/// Returns the percentages of the nodes that the question and the SLO name, and that no table lists.
+fn asked_percents(spec: &Spec) -> Vec<f64> {
+    let slo = spec.slo().unwrap_or_default();
+    let limited = slo.split(',').filter_map(|condition| Metric::named(condition.split(['<', '>']).next()?));
+    let asked = spec.metrics().iter().copied().chain(limited);
+    asked.filter_map(|metric| metric.percent_of_nodes()?.parse().ok()).collect()
 }
 
 fn split_view(split: usize, trials: usize) -> PointWarning {

@@ -83,6 +83,8 @@ pub struct Gossip {
     pub payload: usize,
     /// Share of sent updates that are lost.
     pub loss: f64,
+    /// Percentages of the nodes whose times are measured, beside the usual ones.
+    pub(crate) percents: Vec<f64>,
 }
 
 impl Gossip {
@@ -124,6 +126,7 @@ impl Gossip {
             trials: point.get(&keys::TRIALS),
             payload: point.get(&keys::GOSSIP_PAYLOAD),
             loss: point.get(&keys::GOSSIP_LOSS),
+            percents: Vec::new(),
         };
         if gossip.style.is_eager() {
             gossip.push_eagerly();

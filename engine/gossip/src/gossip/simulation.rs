@@ -15,15 +15,16 @@ use super::{epidemic, hosts};
 /// Runs the trials of a point without a real transport, on all cores.
 pub(super) fn simulate(
     point: &Point,
+    gossip: &Gossip,
     seed: u64,
     interrupted: &AtomicBool,
     progress: &mut dyn FnMut(TrialProgress),
 ) -> Result<Summary, DriveError> {
-    let (nodes, gossip) = (point.cluster.nodes, &Gossip::of(point));
+    let nodes = point.cluster.nodes;
     if point.cluster.transport == TransportName::Population {
         population::summary(nodes, gossip, seed, cores(), interrupted, progress).ok_or(DriveError::Interrupted)
     } else if uses_links(point) || Broadcast::of(point).is_some() {
-        hosts::in_virtual_time(point, seed, cores(), interrupted, progress)
+        hosts::in_virtual_time(point, gossip, seed, cores(), interrupted, progress)
     } else {
         epidemic::summary(nodes, gossip, seed, cores(), interrupted, progress).ok_or(DriveError::Interrupted)
     }

@@ -18,6 +18,8 @@ pub(in crate::answer) fn find(choice: &Choice<'_>) -> Vec<RuledOut> {
     for outcome in choice.outcomes {
         let better = outcome.ranking.ruled_out.iter().filter(|(cell, own)| match outcome.obstacle() {
             _ if own.kind == ObstacleKind::MissesSlo => false,
+            // An overload saves the costs of the commands that it does not serve.
+            None if own.missed_conditions > 0 || own.kind == ObstacleKind::Overload && !metric.is_speed() => false,
             None => cell.is_exact() && cost(metric, cell.size()) < cost(metric, outcome.first().size()),
             Some(nearest) => {
                 let is_nearer = own.missed_conditions == 0

@@ -18,9 +18,9 @@ pub(super) fn remark(choice: &Choice<'_>) -> Remark {
 
 fn find(choice: &Choice<'_>) -> Vec<String> {
     let [only] = choice.outcomes else { return Vec::new() };
-    let is_shown = |name: &&str| choice.contest.metrics.iter().any(|cells| cells.metric.name == *name);
+    let shown = || choice.contest.metrics.iter().map(|cells| cells.metric);
     let kinds = only.first().doubts.iter().map(|doubt| doubt.kind);
-    let mut marks = distinct(kinds.filter(|kind| !kind.measured_by.iter().any(is_shown)).map(|kind| kind.mark));
+    let mut marks = distinct(kinds.filter(|kind| !shown().any(|it| kind.is_measured_by(it))).map(|kind| kind.mark));
     if problems::has(only.first().point, "no_election") {
         marks.push("the fault left too few voters to replace the leader".into());
     }

@@ -49,7 +49,7 @@ pub(in crate::answer) fn alternative(Alternative { at, consequence, .. }: &Alter
 
 /// Returns a statement for each axis. An axis of several studies has that of the first in which it has an effect.
 pub(super) fn axes(findings: &Findings) -> Vec<Entry> {
-    let spans = findings.what_matters.iter().filter_map(|axis| Some((axis, axis.largest.as_ref()?)));
+    let spans = findings.what_matters.iter().map(|axis| (axis, &axis.largest));
     let entry = |(axes, alike): (&Vec<String>, Vec<(&Axis, &Span)>)| {
         let &(_, span) = alike.iter().find(|(_, span)| span.has_effect()).unwrap_or(&alike[0]);
         let text = largest_effect(span, findings.basis.conditions.measured);

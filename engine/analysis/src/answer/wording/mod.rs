@@ -23,7 +23,7 @@ mod values;
 
 pub(super) use effects::{alternative, is_multiple, some_of};
 pub(crate) use values::spread;
-pub(super) use values::{name, with_unit};
+pub(super) use values::{marked, name, with_unit};
 
 /// Most settings that Basis names. The report's section on the config has all.
 const MAX_SETTINGS: usize = 14;
@@ -369,9 +369,7 @@ fn basis(findings: &Findings) -> [Vec<Entry>; 2] {
                 summary = format!("{summary}; {}", caveat(it));
                 details.push(caveat(it));
             }
-            Caveat::NoNic { .. } | Caveat::Unlimited { .. } | Caveat::Warning { .. } | Caveat::Hint { .. } => {
-                caveats.push(caveat(it));
-            }
+            Caveat::NoNic { .. } | Caveat::Unlimited { .. } | Caveat::Warning { .. } => caveats.push(caveat(it)),
             _ => details.push(caveat(it)),
         }
     }
@@ -439,6 +437,6 @@ fn caveat(caveat: &Caveat) -> String {
             let whom = if points == 1 { "one point".into() } else { format!("{points} points") };
             format!("a baseline, which does less, was slower than {whom}, so it is no reference there")
         }
-        Caveat::Warning { ref text } | Caveat::Hint { ref text } => text.clone(),
+        Caveat::Warning { ref text } => text.clone(),
     }
 }

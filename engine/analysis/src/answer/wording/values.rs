@@ -12,7 +12,7 @@ use crate::lines::{Entry, Line, Role};
 use crate::lists::{distinct, grouped, listed};
 use crate::max_throughput::{MAX_THROUGHPUT, SLO_RATE};
 use crate::places::axis_text;
-use crate::points::setting_text;
+use crate::points::{LED_BY, setting_text};
 
 /// Returns the tables, each with a row for each candidate and a column for each metric, and then the same values as text. Only the
 /// first table is no detail. Metrics whose rows are other things, such as regions, have another.
@@ -68,7 +68,7 @@ fn definition(metric: Metric) -> Option<&'static str> {
 /// Returns the axes that name the rows of a table, and last the compared ones together.
 fn key_titles(values: &Values) -> (Vec<String>, String) {
     let axes = distinct(values.rows.iter().flat_map(|row| &row.at.0).map(|(axis, _)| axis));
-    (axes, listed(&values.by, |axis| axis_text(axis).to_owned(), "+"))
+    (axes, listed(values.by.iter().filter(|axis| *axis != LED_BY), |axis| axis_text(axis).to_owned(), "+"))
 }
 
 fn table(metrics: &[&Values], findings: &Findings) -> Line {
@@ -213,7 +213,7 @@ fn has_plain_name(value: &Value) -> bool {
 /// The largest share that is given as plus or minus.
 const MAX_SYMMETRIC: f64 = 0.5;
 
-fn marked(metric: Metric, value: &Value) -> String {
+pub(in crate::answer) fn marked(metric: Metric, value: &Value) -> String {
     amount_with_interval(metric, value) + if value.doubts.is_empty() { "" } else { "*" }
 }
 

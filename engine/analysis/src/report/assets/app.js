@@ -1,4 +1,4 @@
-// Arranges the document: the question, the answer, its charts and the results, then further charts and folded details.
+// Arranges the document: the question, the decision with its chart, the other findings, then further charts and folded details.
 // Nothing here changes a figure.
 
 const report = JSON.parse(document.getElementById("document").textContent);
@@ -6,17 +6,21 @@ const main = document.getElementById("sections");
 const layout = JSON.parse(main.dataset.layout);
 const leading = layout.leading.map((id) => report.sections.find((section) => section.id === id));
 const sections = [...leading, ...report.sections.filter((section) => !leading.includes(section))];
-// The charts after a trade-off follow the results, so that those stay within two screens.
-if (leading[0]?.id === "tradeoff") {
-  const further = sections.splice(1, leading.length - 1);
-  sections.splice(Math.max(1, sections.findIndex(({ id }) => id === layout.results) + 1), 0, ...further);
-}
 
 /** Filter that chooses the horizontal axis. It opens at its first value, which the question names. */
 const X_AXIS = "x-axis";
+/** Section with the chart of the first screen. */
+const SUMMARY = "summary";
+/** Labels of the findings that decide the question, if they precede the table. */
+const DECIDING = ["Verdict", "Problems", "Best", "Downtime", "Sustained", "What matters"];
+const isNarrow = matchMedia("(max-width: 56rem)");
+/** Candidates that are shown before the reader asks for all. */
+const FIRST_CANDIDATES = isNarrow.matches ? 3 : 6;
 /** Most rows of a table of results without filters. */
 const MAX_UNFILTERED_ROWS = 12;
 
+/** Keeps each number with its unit. */
+const unbroken = (words) => words.replace(/(?<=\d) (?=[%a-zA-Z]{1,2}\b|%)/g, "\u00a0");
 const distinct = (values) => [...new Set(values)];
 
 /** The groups of charts of a section, of which filters on the axes choose the visible ones. */
@@ -44,12 +48,16 @@ class Gallery {
       list.value = valueOf(list.name) ?? ALL;
       list.parentElement.hidden = !shown.some(({ at }) => at.has(list.name));
     }
-    for (const item of shown) item.plots ??= item.start();
+    if (this.isUnfolded()) for (const item of shown) item.plots ??= item.start();
     for (const plot of this.visible()) plot.update(now);
   }
 
   visible() {
-    return this.items.flatMap(({ made, plots }) => (made.hidden ? [] : plots));
+    return this.isUnfolded() ? this.items.flatMap(({ made, plots }) => (made.hidden ? [] : (plots ?? []))) : [];
+  }
+
+  isUnfolded() {
+    return !this.grid.closest("details:not([open])");
   }
 
   /** Sets a filter. The other filters keep their values if a chart has that combination. */
@@ -126,22 +134,26 @@ const resultsTables = [];
 const visiblePlots = () => galleries.flatMap((gallery) => gallery.visible());
 const redraw = () => visiblePlots().forEach((plot) => plot.draw());
 
-function drawHead() {
+/** Draws the top of the page. A single run has its `chart` there. */
+function drawHead(chart) {
+  const head = document.getElementById("head");
   const badges = report.badges.map(({ text: words, level, why }) => {
     const badge = fold({ class: `badge ${level}`, title: why }, words, element("span", null, why));
     badge.open = level === "bad";
     return element("li", null, badge);
   });
-  // The title has the question of the first run only.
-  const asked = distinct(report.asked).length > 1 ? report.asked : [];
-  document.getElementById("head").append(
+  head.append(
     element("h1", null, report.title),
-    element("p", { class: "runs" }, layout.runs.join(" and ")),
-    ...asked.map((line) => element("p", { class: "asked" }, line)),
+    ...(layout.findings.length > 1 ? [] : [element("p", { class: "runs" }, layout.runs.join(" and "))]),
     ...report.answer.slice(0, layout.subjects).map((line) => element("p", { class: "subject" }, line)),
-    ...(layout.findings.length ? layout.findings.flatMap(drawFindings) : drawSentences()),
-    element("ul", { class: "badges", "aria-label": "Validity" }, ...badges),
   );
+  const validity = element("ul", { class: "badges", "aria-label": "Validity" }, ...badges);
+  if (layout.findings.length === 1) {
+    const [decision, rest] = drawFindings(layout.findings[0]);
+    const parts = [element("div", { class: "decision" }, ...decision), chart, element("div", { class: "rest" }, ...rest, validity)];
+    head.append(element("div", { class: chart ? "first charted" : "first" }, ...parts));
+  } else if (layout.findings.length) head.append(element("div", { class: "runs-apart" }, ...layout.findings.map(drawRun)), validity);
+  else head.append(...drawSentences(), validity);
 }
 
 /** Draws the answer of a comparison or a history: its verdict, and a list of details. */
@@ -151,30 +163,70 @@ function drawSentences() {
   return [element("p", { class: "answer" }, sentence), ...details];
 }
 
-/** Draws the labelled lines of a run. Details are folded below the others, and so is each of several runs. */
-function drawFindings(lines, run) {
-  // Values as text are for scripts, since a table has them.
-  const isIn = (line, role, isDetail) => role !== "row" && (line.is_detail || role === "detail") === isDetail;
+/** Returns the elements of a run's decision, and those of its other findings, whose details are folded. */
+function drawFindings({ lines, slo, candidates }) {
+  if (!lines.length) return [[element("p", { class: "answer" }, "There are no results.")], []];
+  // Values as text are for scripts, since a table has them. The candidates take the place of that table.
+  const isFolded = (line) => line.is_detail || (line.table.length > 0 && line.label === "Results" && candidates !== null);
   const part = (isDetail) =>
     lines
       .map((line) => ({
         ...line,
-        table: line.is_detail === isDetail ? line.table : [],
-        entries: line.entries.filter(({ role }) => isIn(line, role, isDetail)),
+        table: isFolded(line) === isDetail ? line.table : [],
+        entries: line.entries.filter(({ role }) => role !== "row" && (isFolded(line) || role === "detail") === isDetail),
       }))
       .filter(({ entries, table }) => entries.length || table.length);
-  const list = (some) => element("dl", { class: "findings" }, ...some.flatMap(drawLine));
-  const details = part(true).length ? [fold({ class: "further" }, "More findings", list(part(true)))] : [];
-  const all = [lines.length ? list(part(false)) : element("p", { class: "answer" }, "There are no results."), ...details];
-  return layout.findings.length > 1 ? [fold({ class: "further" }, summary(lines, layout.runs[run]), ...all)] : all;
+  const list = (some) => (some.length ? [element("dl", { class: "findings" }, ...some.flatMap(drawLine))] : []);
+  const tableAt = lines.findIndex(({ table }) => table.length);
+  const early = (tableAt < 0 ? lines : lines.slice(0, tableAt)).map(({ label }) => label);
+  const decides = ({ label }) => label === "Results" || (DECIDING.includes(label) && early.includes(label));
+  const shown = part(false);
+  // The page of a search has neither a table nor an SLO of its own.
+  if (tableAt < 0 && !slo.length) return [list(shown), part(true).length ? [fold({ class: "further" }, "More findings", ...list(part(true)))] : []];
+  const decision = [...drawVerdicts(slo), ...list(shown.filter(decides)), ...(candidates ? drawCandidates(candidates) : [])];
+  const details = part(true).length ? [fold({ class: "further" }, "More findings", ...list(part(true)))] : [];
+  return [decision, [...list(shown.filter((line) => !decides(line))), ...details]];
 }
 
-/** Returns the name of a run with its first statement. */
-function summary(lines, name) {
-  const line = lines.find(({ table }) => !table.length);
-  if (!line) return name;
-  const [{ key, text }] = line.entries;
-  return [name, line.label, key, text].filter(Boolean).join(": ");
+/** Draws the decision of one of several runs, and folds its other findings. */
+function drawRun(findings, run) {
+  const [decision, rest] = drawFindings(findings);
+  const asked = distinct(report.asked).length > 1 ? element("p", { class: "asked note" }, report.asked[run]) : null;
+  return element("div", null, element("h2", null, layout.runs[run]), asked, ...decision, fold({ class: "further" }, "Other findings", ...rest));
+}
+
+/** Draws each condition of the SLO with its verdict. If the points differ in it, each verdict has their number. */
+function drawVerdicts(tallies) {
+  const item = (tally) => {
+    const verdicts = ["passed", "failed", "undecided"].filter((verdict) => tally[verdict]);
+    const all = verdicts.reduce((sum, verdict) => sum + tally[verdict], 0);
+    const words = (verdict) => (all === 1 ? verdict : verdicts.length === 1 ? `all ${all} ${verdict}` : `${tally[verdict]} ${verdict}`);
+    const signs = verdicts.map((verdict) => element("span", { class: `verdict ${verdict}` }, words(verdict)));
+    return element("li", null, element("b", null, tally.condition), ...(all ? signs : [element("span", { class: "verdict failed" }, "not measured")]));
+  };
+  return tallies.length ? [element("ul", { class: "verdicts", "aria-label": "SLO" }, ...tallies.map(item))] : [];
+}
+
+/** Draws the best candidates, with a button for the others. The last column has the verdict on each. */
+function drawCandidates({ entries, table: [head, ...rows] }) {
+  const row = ([name, ...cells], at) => {
+    const verdict = cells.pop();
+    const kind = ["passed", "undecided"].includes(verdict) ? verdict : "failed";
+    const last = element("td", null, verdict ? element("span", { class: `verdict ${kind}` }, verdict) : null);
+    const made = element("tr", null, element("th", { scope: "row" }, name), ...cells.map((value) => element("td", null, unbroken(value))), last);
+    made.hidden = at >= FIRST_CANDIDATES;
+    return made;
+  };
+  const body = element("tbody", null, ...rows.map(row));
+  const titles = element("thead", null, element("tr", null, ...head.map((title) => element("th", { scope: "col" }, title))));
+  const made = element("table", { class: "candidates", "aria-label": "Candidates, the best first" }, titles, body);
+  made.style.setProperty("--columns", head.length - 1);
+  const more = tool(`Show all ${rows.length} candidates`, "The best come first", () => {
+    for (const each of body.rows) each.hidden = false;
+    more.replaceWith(...entries.map(({ text: note }) => drawNote(note)));
+  });
+  more.className = "all";
+  return rows.length > FIRST_CANDIDATES ? [made, more] : [made];
 }
 
 function drawLine({ label, entries: statements, table: [head, ...rows] }) {
@@ -189,7 +241,7 @@ function drawLine({ label, entries: statements, table: [head, ...rows] }) {
 }
 
 function drawNavigation() {
-  const links = distinct([report.sections[0], ...sections].filter(Boolean)).map(({ id, title }) => {
+  const links = sections.map(({ id, title }) => {
     const link = element("a", { href: `#at=${id}` }, title);
     link.addEventListener("click", (event) => {
       event.preventDefault();
@@ -201,28 +253,29 @@ function drawNavigation() {
   document.getElementById("navigation").append(element("ul", null, ...links));
 }
 
-/** Unfolds a section and scrolls to it. The answer begins at the top of the page. */
+/** Unfolds a section and scrolls to it. The summary begins at the top of the page. */
 function reveal(id) {
   if (!report.sections.some((section) => section.id === id)) return;
   const section = document.getElementById(id);
   section.querySelector(":scope > .folded")?.setAttribute("open", "");
-  if (id === "answer") scrollTo(0, 0);
+  if (id === SUMMARY && layout.findings.length) scrollTo(0, 0);
   else section.scrollIntoView();
 }
 
-/** Draws a section. One with only tables is folded, unless it has the results. So are bars that follow lines. */
+/** Draws a section. One with only tables is folded, unless it has the results. */
 function drawSection({ id, title, text: lines, bars, figures, tables }) {
   const heading = element("h2", null, title);
   const notes = lines.map(drawNote);
   const section = element("section", { id });
-  if (id === "stages") section.append(heading, ...stackCharts(bars), ...notes);
-  else if (bars.length && leading.length) {
-    section.append(heading, fold({ class: "further" }, "The answer as bars", ...answerCharts(bars), ...notes));
-  } else if (bars.length) section.append(heading, ...answerCharts(bars), ...notes);
-  else if (figures.length) {
+  if (bars.length || figures.length) {
     const gallery = new Gallery(figures);
-    galleries.push(gallery);
-    section.append(element("div", { class: "heading" }, heading, gallery.filters), gallery.grid, ...notes);
+    if (figures.length) galleries.push(gallery);
+    const drawn = id === "stages" ? stackCharts(bars) : [gallery.grid];
+    if (id !== "stages") gallery.grid.append(...bars.map(drawBars));
+    if (layout.folded.includes(id)) {
+      section.append(fold({ class: "folded" }, heading, gallery.filters, ...drawn, ...notes));
+      section.firstChild.addEventListener("toggle", update);
+    } else section.append(element("div", { class: "heading" }, heading, gallery.filters), ...drawn, ...notes);
   } else if (id === layout.results) {
     const first = new ResultsTable(tables[0]);
     resultsTables.push(first);
@@ -231,14 +284,6 @@ function drawSection({ id, title, text: lines, bars, figures, tables }) {
     section.append(element("div", { class: "heading" }, heading, first.filters), first.table, ...notes, ...others);
   } else section.append(fold({ class: "folded" }, heading, ...notes, element("div", { class: "tables" }, ...tables.map(table))));
   return section;
-}
-
-/** Returns the bars side by side. Where only one chart fits the width, the others are folded. */
-function answerCharts(bars) {
-  const charts = bars.map(drawBars);
-  const folded = matchMedia("(max-width: 50rem)").matches ? charts.splice(1) : [];
-  const others = folded.length ? [fold({ class: "further" }, "Other charts of the answer", ...folded)] : [];
-  return [element("div", { class: "figures" }, ...charts), ...others];
 }
 
 function update() {
@@ -250,8 +295,9 @@ function update() {
 }
 
 drawNavigation();
-drawHead();
-main.append(...sections.map(drawSection));
+const drawnSections = sections.map(drawSection);
+drawHead(layout.findings.length === 1 && sections[0]?.id === SUMMARY ? drawnSections.shift() : null);
+main.append(...drawnSections);
 let drawnWidth = main.clientWidth;
 update();
 reveal(selection().at);
@@ -270,7 +316,7 @@ addEventListener("beforeprint", () => {
   root.dataset.print = "yes";
   openedForPrint = [...document.querySelectorAll(":is(.folded, .further, .badge):not([open])")];
   for (const details of openedForPrint) details.open = true;
-  redraw();
+  update();
 });
 addEventListener("afterprint", () => {
   delete root.dataset.print;

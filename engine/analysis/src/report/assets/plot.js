@@ -4,6 +4,9 @@ const AXES = ["x", "y"];
 /** Height of the area between the axes. */
 const PANEL_HEIGHT = 220;
 const ROW_HEIGHT = 72;
+/** A panel that is narrower than this, as on a phone, has the lower height. */
+const NARROW_PANEL = 380;
+const LOW_PANEL_HEIGHT = 160;
 /** Width of a panel on paper, alone in its plot and beside others. */
 const PRINTED_WIDTH = { alone: 310, beside: 215 };
 
@@ -62,7 +65,8 @@ class Plot {
     const printed = PRINTED_WIDTH[this.group.columns > 1 ? "beside" : "alone"];
     const width = root.dataset.print ? printed : Math.max(200, this.charts[0].host.clientWidth);
     const left = (this.isStacked ? 0 : CAPTION_SIZE) + Y_LABELS_WIDTH;
-    const planes = this.views.map((view) => new Plane(view, width - left - RIGHT_PADDING, this.isStacked ? ROW_HEIGHT : PANEL_HEIGHT));
+    const height = this.isStacked ? ROW_HEIGHT : width < NARROW_PANEL && !root.dataset.print ? LOW_PANEL_HEIGHT : PANEL_HEIGHT;
+    const planes = this.views.map((view) => new Plane(view, width - left - RIGHT_PADDING, height));
     const headroom = Math.max(...planes.map((plane) => plane.headroom));
     planes.forEach((plane, at) => {
       Object.assign(plane, { left, top: this.isStacked ? plane.headroom : headroom });

@@ -6,10 +6,11 @@ use std::time::{Duration, Instant, SystemTime};
 
 use clap::Args;
 use quorumbench_analysis::answer::Answer;
-use quorumbench_analysis::compare::cli::{gate, metric, percent};
+use quorumbench_analysis::compare::cli::{gate, metric};
 use quorumbench_analysis::compare::judgement::Request;
 use quorumbench_analysis::compare::{INTERLEAVED, SIDES};
 use quorumbench_analysis::ratios::next_check;
+use quorumbench_analysis::thresholds::{Threshold, percent};
 use quorumbench_analysis::verdict::{FailOn, Failure, Verdict};
 use quorumbench_config::spec::metrics::Metric;
 use quorumbench_config::spec::{CounterName, MIN_ROUNDS, StoppingRule, duration_ns};
@@ -63,8 +64,8 @@ pub(crate) struct MeasureArgs {
     #[arg(long, value_name = "COUNTER", value_parser = counter)]
     instructions: Option<CounterName>,
     /// Tolerated change: a smaller one counts as neither better nor worse [default: 5%, and 1% for instructions]
-    #[arg(long, value_name = "PERCENT", value_parser = percent, requires = "base")]
-    threshold: Option<f64>,
+    #[arg(long, value_name = "[WHAT=]PERCENT", value_parser = Threshold::parse, requires = "base")]
+    threshold: Vec<Threshold>,
     /// With `inconclusive`, any inconclusive or doubtful row leaves the comparison undecided
     #[arg(long, value_name = "RESULT", default_value = "worse", requires = "base")]
     fail_on: FailOn,
@@ -168,7 +169,7 @@ impl MeasureArgs {
 
     fn request(&self) -> Request {
         let metrics = if self.base.is_some() { self.metrics.clone() } else { Vec::new() };
-        Request { metrics, threshold: self.threshold, partial: self.partial, ..Request::default() }
+        Request { metrics, thresholds: self.threshold.clone(), partial: self.partial, ..Request::default() }
     }
 
     /// Returns the first of the program's arguments that is also an option of `measure`, unless `--` precedes the program.

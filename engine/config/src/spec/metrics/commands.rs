@@ -180,6 +180,7 @@ const STAGES: &[Metric] = &[
     less("stage-commit", "/stages/mean/commit_ns", Time, "mean time to replicate and commit"),
     less("stage-apply", "/stages/mean/apply_ns", Time, "mean time to apply and respond"),
     less("stage-way", "/stages/mean/way_ns", Time, "mean time on the network to the leader and back"),
+    less("stage-read", "/stages/mean/read_ns", Time, "part of the mean time spent in reads that bypass the log"),
     less("stage-other", "/stages/mean/other_ns", Time, "mean time not attributed to any stage"),
     less("commit-disk", "/stages/commit/disk_ns", Time, "part of the mean commit spent waiting for disks"),
     less("commit-network", "/stages/commit/network_ns", Time, "rest of the mean commit: links and followers' turns"),

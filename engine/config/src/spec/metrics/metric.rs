@@ -429,6 +429,12 @@ impl Metric {
         matches!(self.scale, Scale::Share | Scale::Percent)
     }
 
+    /// Returns true for a time, a rate or a number of rounds, but not for a cost in CPU time.
+    pub fn is_speed(self) -> bool {
+        let is_in_rounds = self.is_in_periods || self.unit_axis.is_some() || self.name.contains("-rounds");
+        self.unit != Unit::Number && !self.name.contains("cpu") || is_in_rounds || self.name == "rounds-to-agree"
+    }
+
     /// Returns true for counts of instructions, which no state of the machine changes.
     pub fn is_counted(self) -> bool {
         self.place.starts_with("/instructions/")

@@ -18,6 +18,7 @@ mod operations;
 pub(crate) mod percentiles;
 pub(crate) mod phases;
 mod quantiles;
+mod shares;
 
 pub use commands::POINT_SCHEMA;
 pub use commands::{COMMANDS, FAMILY_TABLES};
@@ -72,6 +73,7 @@ impl Metric {
         Self::all()
             .find(|metric| metric.name == name || name.contains('/') && metric.title() == name)
             .or_else(|| Self::of_counter(name))
+            .or_else(|| Self::of_share(name))
             .or_else(|| Self::of_percentile(name))
     }
 
@@ -214,6 +216,7 @@ A latency has any percentile above 0 and below 100, computed from its stored his
 `p95@tokyo`, `worst-region-p95` or `log-write-p95`. Older runs have no histograms of regions.
 With faults, each latency, `throughput`, `errors`, `failed-commands`, `shed` and `availability` has three phases: \
 `before.p99`, `during.errors` or `after.read-p95`.
+Gossip has `time-to-` and `reached-` for any percentage of the nodes that a run's question or SLO names: `time-to-99.9`.
 ";
 
 #[cfg(test)]

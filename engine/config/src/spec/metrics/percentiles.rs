@@ -30,7 +30,7 @@ impl Metric {
             Some((times, _)) if Self::all().all(|metric| metric != self) => {
                 Self::all().find(|metric| metric.place.strip_suffix("/p99") == Some(times)).unwrap_or(self)
             }
-            _ => self,
+            _ => self.for_99_percent().unwrap_or(self),
         }
     }
 
@@ -38,8 +38,8 @@ impl Metric {
     pub fn with_percentiles(metrics: &[Self], asked: &[Self]) -> Vec<Self> {
         let mut all = metrics.to_vec();
         for &metric in asked {
-            let Some((times, percent)) = split_place(metric.place) else { continue };
             let Some(p99) = all.iter().position(|each| *each == metric.listed()) else { continue };
+            let (times, percent) = split_place(metric.place).unwrap_or_default();
             let percent_of = |other: &Self| split_place(other.place).filter(|it| it.0 == times).map(|it| it.1);
             let higher = all.iter().position(|other| percent_of(other) > Some(percent));
             let last = all.iter().rposition(|other| percent_of(other).is_some()).unwrap_or(p99);

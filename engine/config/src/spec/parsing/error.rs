@@ -7,6 +7,7 @@ use std::ops::Range;
 use quorumbench_node::settings::quoting::{WORD_CHARS, kind_of_invisible, printable};
 
 use crate::sorting::SharedSort;
+use crate::spec::keys::YCSB;
 use crate::spec::parsing::logins::first_hidden;
 
 /// A mistake in a config or an override, with its place and a suggested correction.
@@ -67,10 +68,10 @@ impl Mistakes {
         is_new
     }
 
-    /// Returns whether a whole table, or what follows the last mistake, was left unread.
+    /// Returns whether a whole table, a workload that sets other keys, or what follows the last mistake, was left unread.
     pub(in crate::spec) fn hide_settings(&self) -> bool {
-        self.0.len() == MAX_MISTAKES
-            || self.0.iter().any(|error| error.key.as_ref().is_none_or(|key| !key.contains('.')))
+        let has_many_keys = |key: &String| !key.contains('.') || *key == YCSB.full();
+        self.0.len() == MAX_MISTAKES || self.0.iter().any(|error| error.key.as_ref().is_none_or(has_many_keys))
     }
 
     pub(in crate::spec) fn is_empty(&self) -> bool {

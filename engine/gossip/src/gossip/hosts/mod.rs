@@ -40,20 +40,21 @@ pub fn measure(
     interrupted: &AtomicBool,
     progress: &mut dyn FnMut(TrialProgress),
 ) -> Result<(Epidemic, Real), DriveError> {
-    measure_with_costs(point, seed, interrupted, progress).map(|(summary, costs)| (summary.epidemic, costs.real))
+    measure_with_costs(point, &Gossip::of(point), seed, interrupted, progress)
+        .map(|(summary, costs)| (summary.epidemic, costs.real))
 }
 
 pub(super) fn measure_with_costs(
     point: &Point,
+    gossip: &Gossip,
     seed: u64,
     interrupted: &AtomicBool,
     progress: &mut dyn FnMut(TrialProgress),
 ) -> Result<(Summary, Costs), DriveError> {
-    let gossip = Gossip::of(point);
-    let mut tally = Tally::new(point.cluster.nodes, &gossip);
+    let mut tally = Tally::new(point.cluster.nodes, gossip);
     let costs = conduct::<Progress>(point, seed, gossip.trials, interrupted, &mut |index, record| {
         if let Some(record) = record {
-            tally.add(index, &record.observed.trial, times(point, &gossip, &record.observed));
+            tally.add(index, &record.observed.trial, times(point, gossip, &record.observed));
         } else {
             progress(TrialProgress { finished: index, split: tally.split() });
         }
@@ -72,18 +73,18 @@ pub(super) fn measure_with_costs(
 /// Runs the trials of a point over the links of `[network]` in virtual time, each on one host.
 pub(super) fn in_virtual_time(
     point: &Point,
+    gossip: &Gossip,
     seed: u64,
     threads: usize,
     interrupted: &AtomicBool,
     progress: &mut dyn FnMut(TrialProgress),
 ) -> Result<Summary, DriveError> {
-    let gossip = Gossip::of(point);
     let simulation = Simulation::new(point);
     let run = |mut prng: Prng, go_on: &dyn Fn() -> bool| {
         let observed = simulation.run(prng.next_u64(), go_on)?;
-        Some((times(point, &gossip, &observed), observed.trial))
+        Some((times(point, gossip, &observed), observed.trial))
     };
-    let summary = epidemic_of(point.cluster.nodes, &gossip, seed, threads, interrupted, progress, &|| run);
+    let summary = epidemic_of(point.cluster.nodes, gossip, seed, threads, interrupted, progress, &|| run);
     let mut summary = with_fitting_theory(point, summary.ok_or_else(|| simulation.error())?);
     if gossip.style.is_eager() {
         // Hops have no fixed length.

@@ -140,7 +140,9 @@ fn links_in_virtual_time_are_those_of_hosts() {
             "cluster = {{ protocol = 'gossip', transport = 'sim', nodes = 40 }}\nnetwork = {{ {network} }}\n\
              gossip = {{ interval = '20ms', {gossip} }}"
         ));
-        in_virtual_time(&point, 2, 1, &AtomicBool::new(false), &mut |_| ()).expect("it ends").epidemic
+        in_virtual_time(&point, &Gossip::of(&point), 2, 1, &AtomicBool::new(false), &mut |_| ())
+            .expect("it ends")
+            .epidemic
     };
     assert_agree(network, &seen, &simulated(network));
     assert!(seen.rounds_last.mean > 1.5 * simulated("").rounds_last.mean, "{seen:?}");

@@ -1,6 +1,6 @@
 //! The times and bytes of epidemics.
 
-use quorumbench_config::sorting::SharedSort;
+use quorumbench_config::sorting::{InsertAll, SharedSort};
 use quorumbench_config::spec::metrics::Metric;
 use quorumbench_harness::results::Spread;
 use quorumbench_protocols::Head;
@@ -23,12 +23,12 @@ pub struct Timings {
 }
 
 /// The times and bytes of one trial, as means over its updates.
-#[derive(Clone, Copy, Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub struct TrialTimes {
     last_ns: Option<f64>,
     mean_ns: Option<f64>,
-    /// The time for each of [`PERCENTS`], if all updates reached it.
-    share_ns: [Option<f64>; PERCENTS.len()],
+    /// The time for each of [`PERCENTS`] and then of [`Gossip::percents`], if all updates reached it.
+    share_ns: Vec<Option<f64>>,
     bytes: f64,
     update_bytes: f64,
     bytes_per_s: Option<f64>,
@@ -43,9 +43,10 @@ struct Span {
 }
 
 impl Timed {
-    pub(super) fn of(trials: &[TrialTimes]) -> Self {
-        let over = |of: &dyn Fn(&TrialTimes) -> Option<f64>| Spread::of(trials.iter().filter_map(of).collect());
-        let [half, p95, p99, all] = std::array::from_fn(|share| {
+    pub(super) fn of(trials: &[&TrialTimes], gossip: &Gossip) -> Self {
+        let over =
+            |of: &dyn Fn(&TrialTimes) -> Option<f64>| Spread::of(trials.iter().copied().filter_map(of).collect());
+        let time_to = |share: usize| {
             let count = trials.iter().filter(|trial| trial.share_ns[share].is_some()).count();
             let reached = count as f64 / trials.len().max(1) as f64;
             TimeToShare {
@@ -53,7 +54,9 @@ impl Timed {
                 reached,
                 unfinished: if reached < Metric::MIN_FINISHED { trials.len() - count } else { 0 },
             }
-        });
+        };
+        let [half, p95, p99, all] = std::array::from_fn(time_to);
+        let further = gossip.percents.iter().zip(PERCENTS.len()..);
         Self {
             last_ns: over(&|trial| trial.last_ns),
             mean_ns: over(&|trial| trial.mean_ns),
@@ -61,11 +64,13 @@ impl Timed {
             p95,
             p99,
             all,
+            shares: further.map(|(percent, share)| (percent.to_string(), time_to(share))).insert_all(),
             bytes: over(&|trial| Some(trial.bytes)),
             bytes_per_s: over(&|trial| trial.bytes_per_s),
             update_bytes: over(&|trial| Some(trial.update_bytes)),
             idle_bytes_per_s: None,
             node_bytes_per_s: None,
+            rounds_per_s: (!gossip.style.is_eager()).then(|| gossip.interval.as_secs_f64().recip()),
         }
     }
 
@@ -144,10 +149,10 @@ impl TrialTimes {
         end_ns: f64,
     ) -> Self {
         let count = updates(trial).count() as f64;
-        let mut share_ns = [Some(0.0); PERCENTS.len()];
+        let mut share_ns = vec![Some(0.0); PERCENTS.len() + gossip.percents.len()];
         let (mut last_ns, mut sum_ns, mut arrivals) = (0.0_f64, 0.0, 0);
         for (update, spans) in updates(trial).zip(spans) {
-            for (mean, percent) in share_ns.iter_mut().zip(PERCENTS) {
+            for (mean, &percent) in share_ns.iter_mut().zip(PERCENTS.iter().chain(&gossip.percents)) {
                 *mean = mean.zip(time_to(percent, nodes, gossip, update, &spans)).map(|(sum, ns)| sum + ns / count);
             }
             for span in spans.iter().filter(|span| span.arrivals > 0) {
@@ -180,18 +185,20 @@ fn updates(trial: &EpidemicTrial) -> impl Iterator<Item = &EpidemicTrial> {
 }
 
 /// Returns when an update was first known by a share of the nodes that are up at the end; `None` if fewer know it then.
-fn time_to(percent: u64, nodes: usize, gossip: &Gossip, update: &EpidemicTrial, spans: &[Span]) -> Option<f64> {
+fn time_to(percent: f64, nodes: usize, gossip: &Gossip, update: &EpidemicTrial, spans: &[Span]) -> Option<f64> {
     let alive = nodes as u64 - update.down;
     let interval_ns = gossip.interval.as_nanos() as f64;
-    if alive == 0 || 100 * update.reached() < percent * alive {
+    // Without the margin, rounding could make 99.9 % of 1,000 nodes more than 999.
+    let share_of = |all: u64| (all as f64 * percent / 100.0 - 1e-6).ceil() as u64;
+    if alive == 0 || update.reached() < share_of(alive) {
         return None;
     } else if gossip.crash > 0.0 && gossip.join == 0.0 {
         // Crashes hit nodes with and without the update alike, so the share is that of all who got it or never will.
         let missed = alive.saturating_sub(update.reached());
         let all = 1 + spans.iter().map(|span| span.arrivals).sum::<u64>() + missed;
-        return time_of_count((all * percent).div_ceil(100), spans, &[], interval_ns);
+        return time_of_count(share_of(all), spans, &[], interval_ns);
     }
-    time_of_count((alive * percent).div_ceil(100), spans, &update.departures, interval_ns)
+    time_of_count(share_of(alive), spans, &update.departures, interval_ns)
 }
 
 /// Returns when so many nodes first had an update, if those in `departures` lose it at the start of each round.
@@ -269,7 +276,7 @@ fn idle_bytes_per_round(gossip: &Gossip) -> f64 {
     partners as f64 * (contact + handshake) + backup
 }
 
-/// The shares of the nodes whose times are reported.
-const PERCENTS: [u64; 4] = [50, 95, 99, 100];
+/// The shares of the nodes whose times every run measures.
+const PERCENTS: [f64; 4] = [50.0, 95.0, 99.0, 100.0];
 /// Bytes for each update in a digest.
 const ENTRY_BYTES: f64 = 8.0;

@@ -93,7 +93,7 @@ pub(crate) fn add_each(sums: &mut Vec<u64>, counts: &[u64]) {
 }
 
 /// Sums over all updates of a trial.
-#[derive(Clone, Copy, Debug, Default)]
+#[derive(Clone, Debug, Default)]
 struct Kept {
     updates: u64,
     /// Nodes that are up at the end, and those of them that know the update.
@@ -194,8 +194,8 @@ impl<'a> Tally<'a> {
     }
 
     pub fn summary(&self) -> Summary {
-        let times: Vec<_> = self.kept.iter().filter(|kept| kept.has_started()).map(|kept| kept.times).collect();
-        Summary { epidemic: self.epidemic(), reach: self.reach(), timed: Timed::of(&times) }
+        let times: Vec<_> = self.kept.iter().filter(|kept| kept.has_started()).map(|kept| &kept.times).collect();
+        Summary { epidemic: self.epidemic(), reach: self.reach(), timed: Timed::of(&times, self.gossip) }
     }
 
     fn reach(&self) -> Reach {

@@ -52,7 +52,10 @@ pub struct StageTimes {
     pub(crate) apply_ns: Option<f64>,
     /// The links to the leader and back, and the waits for its thread and the client's.
     pub(crate) way_ns: Option<f64>,
-    /// Time that is not attributed: of reads beside the log, and of batches that a fault made the client send again.
+    /// From sent until answered, for reads that bypass the log; absent without any.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) read_ns: Option<f64>,
+    /// Time that is not attributed: of batches that a fault made the client send again.
     pub other_ns: f64,
 }
 
@@ -60,7 +63,7 @@ pub struct StageTimes {
 #[derive(Clone, Copy)]
 struct Joined {
     commands: f64,
-    stages: [u64; 6],
+    stages: [u64; 7],
 }
 
 impl Stages {
@@ -107,6 +110,7 @@ impl StageTimes {
             ("the commit", self.commit_ns.unwrap_or_default()),
             ("applying and responding", self.apply_ns.unwrap_or_default()),
             ("the network to the leader and back", self.way_ns.unwrap_or_default()),
+            ("reads beside the log", self.read_ns.unwrap_or_default()),
             ("unattributed time", self.other_ns),
         ]
     }
@@ -116,22 +120,24 @@ impl StageTimes {
     }
 }
 
-impl From<[f64; 6]> for StageTimes {
-    fn from(stages: [f64; 6]) -> Self {
-        let [client_ns, queue, commit, apply, way, other_ns] = stages.map(f64::round);
+impl From<[f64; 7]> for StageTimes {
+    fn from(stages: [f64; 7]) -> Self {
+        let [client_ns, queue, commit, apply, way, read, other_ns] = stages.map(f64::round);
         let [queue_ns, commit_ns, apply_ns, way_ns] = [queue, commit, apply, way].map(Some);
-        Self { client_ns, queue_ns, commit_ns, apply_ns, way_ns, other_ns }
+        Self { client_ns, queue_ns, commit_ns, apply_ns, way_ns, read_ns: (read > 0.0).then_some(read), other_ns }
     }
 }
 
-/// Returns the batches that every node has sampled; none if no leader has any.
+/// Returns the batches that every node has sampled; only reads if no leader has any, and none without a leader.
 fn joined(nodes: &[NodeReport], is_steady: bool) -> Vec<Joined> {
     let of_leaders = || nodes.iter().flat_map(|node| &node.leading).map(|leading| &leading.samples);
     let max_hashes = of_leaders().map(|samples| samples.max_hash).chain(nodes.iter().map(|node| node.samples.max_hash));
     let max_hash = max_hashes.min().unwrap_or_default();
     let at_leaders: BTreeMap<_, _> = of_leaders().flat_map(|samples| &samples.all).copied().collect();
     let of_clients = nodes.iter().flat_map(|node| &node.samples.all);
-    let of_clients = of_clients.filter(|(id, _)| id.hash() <= max_hash && !at_leaders.is_empty());
+    let has_leader = of_leaders().next().is_some();
+    let of_clients =
+        of_clients.filter(|(id, it)| id.hash() <= max_hash && (!at_leaders.is_empty() || has_leader && !it.is_logged));
     of_clients.map(|(id, client)| join(client, at_leaders.get(id), is_steady)).collect()
 }
 
@@ -145,18 +151,20 @@ fn join(client: &ClientTimes, leader: Option<&LeaderTimes>, is_steady: bool) -> 
             rest_ns -= took_ns;
             took_ns
         });
-        [client.lag_ns, queue, commit, apply, rest_ns, 0]
+        [client.lag_ns, queue, commit, apply, rest_ns, 0, 0]
+    } else if !client.is_logged && (is_steady || !client.is_resent) {
+        [client.lag_ns, 0, 0, 0, 0, rest_ns, 0]
     } else {
-        [client.lag_ns, 0, 0, 0, 0, rest_ns]
+        [client.lag_ns, 0, 0, 0, 0, 0, rest_ns]
     };
     Joined { commands: client.commands.into(), stages }
 }
 
 /// Returns the mean stages of the first `share` of the commands.
-fn means(batches: &[Joined], share: f64) -> [f64; 6] {
+fn means(batches: &[Joined], share: f64) -> [f64; 7] {
     let commands = share * batches.iter().map(|batch| batch.commands).sum::<f64>();
     let mut left = commands;
-    let mut means = [0.0; 6];
+    let mut means = [0.0; 7];
     for batch in batches {
         let weight = batch.commands.min(left);
         left -= weight;
@@ -182,27 +190,32 @@ mod tests {
     #[test]
     fn a_leaders_clock_may_be_days_ahead() {
         for received in [0, 3 * 86_400_000_000_000] {
-            assert_eq!(join(&CLIENT, Some(&leader(received)), false).stages, [5, 10, 30, 5, 55, 0]);
+            assert_eq!(join(&CLIENT, Some(&leader(received)), false).stages, [5, 10, 30, 5, 55, 0, 0]);
         }
     }
 
     #[test]
     fn a_batch_that_was_given_up_ends_in_the_stage_that_it_had_reached() {
         let given_up = ClientTimes { service_ns: 25, ..CLIENT };
-        assert_eq!(join(&given_up, Some(&leader(0)), true).stages, [5, 10, 15, 0, 0, 0]);
-        assert_eq!(join(&given_up, None, true).stages, [5, 0, 0, 0, 25, 0]);
+        assert_eq!(join(&given_up, Some(&leader(0)), true).stages, [5, 10, 15, 0, 0, 0, 0]);
+        assert_eq!(join(&given_up, None, true).stages, [5, 0, 0, 0, 25, 0, 0]);
     }
 
     #[test]
     fn a_batch_that_a_fault_may_have_cost_is_not_attributed() {
         let resent = ClientTimes { is_resent: true, ..CLIENT };
-        assert_eq!(join(&resent, Some(&leader(0)), false).stages, [5, 0, 0, 0, 0, 100]);
-        assert_eq!(join(&CLIENT, None, false).stages, [5, 0, 0, 0, 0, 100]);
+        assert_eq!(join(&resent, Some(&leader(0)), false).stages, [5, 0, 0, 0, 0, 0, 100]);
+        assert_eq!(join(&CLIENT, None, false).stages, [5, 0, 0, 0, 0, 0, 100]);
+    }
+
+    #[test]
+    fn a_read_beside_the_log_has_a_stage_of_its_own() {
+        assert_eq!(join(&ClientTimes { is_logged: false, ..CLIENT }, None, false).stages, [5, 0, 0, 0, 0, 100, 0]);
     }
 
     #[test]
     fn samples_are_weighted_by_their_commands() {
-        let batches = [Joined { commands: 1.0, stages: [800; 6] }, Joined { commands: 199.0, stages: [0; 6] }];
+        let batches = [Joined { commands: 1.0, stages: [800; 7] }, Joined { commands: 199.0, stages: [0; 7] }];
         assert_eq!([1.0, 0.01].map(|share| means(&batches, share)[2] as u64), [4, 400]);
     }
 }

@@ -139,6 +139,11 @@ pub const fn found(code: &'static str, source: Source) -> WarningKind {
 }
 
 impl WarningKind {
+    /// Returns true if this metric measures what the warning is about.
+    pub fn is_measured_by(&self, metric: Metric) -> bool {
+        self.measured_by.contains(&metric.percent_of_nodes().map_or(metric, |_| metric.listed()).name)
+    }
+
     /// Sets the rule, which each repetition of a point with commands is checked against.
     #[must_use]
     pub const fn raised_by(self, rule: fn(&Repetition<'_>) -> Option<String>) -> Self {

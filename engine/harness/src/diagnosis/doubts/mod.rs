@@ -40,7 +40,7 @@ pub fn doubts(lines: &[Json], metric: Option<Metric>) -> Vec<Doubt> {
     }
     let doubt = |kind: &'static WarningKind| {
         let reaches = |line: &&Json| match metric {
-            Some(metric) => !kind.measured_by.contains(&metric.name) && (kind.reaches)(line, metric),
+            Some(metric) => !kind.is_measured_by(metric) && (kind.reaches)(line, metric),
             None => !matches!(kind.source, Source::Metric),
         };
         let found: Vec<Found> = lines.iter().filter(reaches).filter_map(|line| kind.find(line)).collect();
@@ -66,7 +66,7 @@ pub fn failing(lines: &[Json], metric: Metric, limited: &[Metric]) -> Option<Dou
 impl Doubt {
     /// Returns whether a metric with this doubt keeps no limit. A condition such as `errors<10` allows what its metric measures.
     pub fn fails(&self, metric: Metric, limited: &[Metric]) -> bool {
-        let is_allowed = limited.iter().any(|limited| self.kind.measured_by.contains(&limited.name));
+        let is_allowed = limited.iter().any(|&limited| self.kind.is_measured_by(limited));
         // The metrics of a fault, and those of a phase, measure just the service in that time.
         let is_measured = (metric.is_of_faults() || metric.phase().is_some()) && self.kind.is_of_overload;
         self.kind.severity == WarningSeverity::Failing && !is_allowed && !is_measured
