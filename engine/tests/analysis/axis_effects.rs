@@ -7,24 +7,6 @@ use crate::support::simulated_run::{FOLLOWERS_DIE, LEADER_DIES, SimulatedRun};
 
 #[test]
 #[ignore = "long unless optimised"]
-fn an_axis_without_an_effect_on_the_ranked_metric_names_one_on_another() {
-    let config = "name = 'x'
-        cluster = { transport = 'sim', machine = 'bank', groups = 3 }
-        transactions = { scheme = '2pc', accounts = [60, 6000] }
-        network = { delay = '1ms', client_delay = '1ms' }
-        load.rate = 400
-        run = { warmup = '100ms', duration = '2s' }
-        question.metrics = ['p50', 'p99']";
-    let axis = findings(config, &[])["what_matters"][0].take();
-    assert_eq!(axis["largest"]["verdict"], "same");
-    assert_eq!(
-        (&axis["elsewhere"][0]["metric"], &axis["elsewhere"][0]["worst"]["name"]),
-        (&json!("p99"), &json!("60"))
-    );
-}
-
-#[test]
-#[ignore = "long unless optimised"]
 fn a_queue_that_grows_slowly_is_an_overload_under_an_slo_too() {
     let config = "name = 'x'
         cluster = { transport = 'sim', replicas = [3, 7] }

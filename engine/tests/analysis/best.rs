@@ -124,26 +124,13 @@ fn if_no_point_is_eligible_the_nearest_is_named() {
 }
 
 #[test]
-#[ignore = "long unless optimised"]
-fn an_axis_without_an_effect_at_the_best_settings_says_that_it_has_one_elsewhere() {
-    let ran = SimulatedRun::of(
-        BATCHES,
-        &["linger=0us", "commands=1,16", "cost.slot=60us", "delay=20ms", "rate=[2000,20000]"],
-    );
-    assert_eq!(ran.largest("rate")["verdict"], "same");
-    let elsewhere = &ran.document["findings"]["what_matters"][1]["elsewhere"][0];
-    assert_eq!(elsewhere["failing_at"], json!({"commands": "1"}), "{:#?}", ran.answer);
-}
-
-#[test]
 fn no_outage_is_a_downtime_of_zero() {
     let faults = "faults = [{ at = '500ms', kind = 'kill', target = ['leader', 'follower'] }]";
-    let ran = SimulatedRun::of_cluster(faults, &["rate=100,1000", "duration=1500ms"]);
-    let axes = ran.document["findings"]["what_matters"].as_array().expect("axes");
-    let comparisons = axes.iter().flat_map(|axis| axis["effects"][0]["comparisons"].as_array().expect("comparisons"));
-    let of_gaps: Vec<&Json> =
-        comparisons.filter(|it| [0, 1].iter().all(|&at| it["values"][at]["extent"] == "no_outage")).collect();
-    assert!(!of_gaps.is_empty() && of_gaps.iter().all(|it| it["verdict"] == "same"), "{of_gaps:?}");
+    let ran = SimulatedRun::of_cluster(faults, &["rate=100,1000", "duration=1500ms", "by=rate,fault_target"]);
+    let comparisons = ran.document["comparisons"].as_array().expect("comparisons");
+    let is_of_gaps = |it: &&Json| it["figure"] == "no-service" && it["axes"]["fault_target"] == "follower";
+    let of_gaps: Vec<&Json> = comparisons.iter().filter(is_of_gaps).collect();
+    assert!(!of_gaps.is_empty() && of_gaps.iter().all(|it| it["verdict"] == "same"), "{comparisons:?}");
 }
 
 #[test]

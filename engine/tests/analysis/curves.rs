@@ -97,7 +97,7 @@ fn each_curve_has_its_own_max_throughput_its_own_letter_and_one_row() {
     assert!(answer <= 18 && said.out.lines().count() <= 40, "{}", said.out);
     assert!(said.out.lines().all(|line| line.chars().count() <= 80), "{}", said.out);
     let findings = &whole(&desk.stored("findings.json"))["findings"];
-    let ratio = findings["what_matters"][0]["effects"][0]["comparisons"][0]["ratios"][0].as_f64().expect("a ratio");
+    let ratio = findings["what_matters"][0]["largest"]["ratio"].as_f64().expect("a ratio").recip();
     assert_eq!(format!("{ratio:.2}"), "4.01");
     let curves = manifest(&desk.only_run("results"))["scouted"].clone();
     assert_eq!([&curves[0]["top"], &curves[1]["top"]], [14_000.0, 56_000.0]);

@@ -6,6 +6,7 @@ mod best;
 mod best_remarks;
 mod bottlenecks;
 mod curves;
+mod decisions;
 mod doubts;
 mod eligibility;
 mod export;

@@ -2,6 +2,7 @@
 //! page loads nothing else.
 
 use std::cell::RefCell;
+use std::collections::BTreeSet;
 use std::path::Path;
 use std::thread;
 use std::time::{Duration, Instant};
@@ -11,6 +12,7 @@ use quorumbench_analysis::report::document::Chart;
 use serde_json::{Value as Json, json};
 use support::Ran;
 use support::browser::Tab;
+use support::desk::Desk;
 use support::reported::{failover, fanouts, gossip, hostile_name, lines, make_hostile, reconciliation, report, sweep};
 
 use crate::support;
@@ -34,6 +36,20 @@ impl Page {
 
     fn open(url: &str) -> Self {
         Self { tab: RefCell::new(Tab::open(url)), url: url.to_owned() }
+    }
+
+    /// Unfolds all sections, and leaves out the summary, so that the first chart is that of the first section.
+    fn unfolded(self) -> Self {
+        self.run(
+            "{
+                document.querySelectorAll('.folded:has(figure)').forEach((details) => (details.open = true));
+                document.getElementById('summary')?.remove();
+                const { charts } = quorumbench;
+                quorumbench.charts = () => charts().filter(({ figure }) => !figure.startsWith('summary'));
+                dispatchEvent(new Event('hashchange'));
+            }",
+        );
+        self
     }
 
     fn call(&self, method: &str, params: &Json) -> Json {
@@ -165,8 +181,9 @@ fn every_kind_of_run_is_drawn_as_it_was_described() {
         [(sweep(), &["latency"]), (failover(), &[]), (gossip(), &["sweep", "rounds"]), (reconciliation(), &[])];
     for (ran, leading) in runs {
         let described = report(&[&ran.finished.dir]);
-        let page = Page::of(&[&ran.finished.dir]);
+        let page = Page::of(&[&ran.finished.dir]).unfolded();
         let mut sections = described.document().sections.clone();
+        sections.retain(|section| section.id != "summary");
         sections.sort_by_key(|section| !leading.contains(&section.id));
         let charts: Vec<&Chart> =
             sections.iter().flat_map(|section| &section.charts).flat_map(|figure| &figure.charts).collect();
@@ -177,27 +194,62 @@ fn every_kind_of_run_is_drawn_as_it_was_described() {
             assert!(page.coloured(chart) > 50, "{}: chart {chart} is empty", page.url);
         }
         let rows: usize = sections.iter().flat_map(|section| &section.tables).map(|table| table.rows.len()).sum();
-        assert_eq!(page.ask("document.querySelectorAll('tbody tr:not(.findings tr)').length"), json!(rows));
+        assert_eq!(page.ask("document.querySelectorAll('main tbody tr').length"), json!(rows));
+        page.is_quiet();
+    }
+}
+
+/// Counts the panels and bar charts that a reader sees without unfolding anything.
+const CHARTS: &str =
+    "[...document.querySelectorAll('.chart, .bars, .stacks')].filter((it) => it.checkVisibility()).length";
+
+#[test]
+fn the_first_screen_has_the_question_the_decision_and_its_chart_and_the_page_at_most_ten() {
+    for ran in [sweep(), failover(), fanouts(), reconciliation()] {
+        let page = Page::of(&[&ran.finished.dir]);
+        page.resize(LAPTOP);
+        assert_eq!(page.ask("document.querySelector('h1').textContent"), report(&[&ran.finished.dir]).document().title);
+        let bottom = |part: &str| page.ask(&format!("document.querySelector('{part}').getBoundingClientRect().bottom"));
+        for part in [".decision", "#summary"] {
+            assert!(bottom(part).as_f64().is_some_and(|it| it < f64::from(LAPTOP[1])), "{part}: {}", bottom(part));
+        }
+        assert!(page.ask(CHARTS).as_u64().is_some_and(|count| count <= 10), "{}", page.ask(CHARTS));
+        let saved = report(&[&ran.finished.dir]).first_charts().into_iter().map(|(name, _)| name);
+        let shown = page.ask(
+            "[...document.querySelectorAll('.plot, .bars, .stacks')].filter((it) => it.checkVisibility())
+                .map((it) => it.dataset.plot ?? it.id)",
+        );
+        assert_eq!(saved.collect::<BTreeSet<_>>(), serde_json::from_value(shown).expect("names"));
+        let height = page.ask("document.documentElement.scrollHeight");
+        assert!(height.as_u64().is_some_and(|height| height < u64::from(4 * LAPTOP[1])), "{height}");
         page.is_quiet();
     }
 }
 
 #[test]
-fn the_question_the_answer_its_chart_and_the_results_fit_two_screens() {
-    for ran in [sweep(), failover(), fanouts(), reconciliation()] {
-        let page = Page::of(&[&ran.finished.dir]);
-        page.resize(LAPTOP);
-        assert_eq!(page.ask("document.querySelector('h1').textContent"), report(&[&ran.finished.dir]).document().title);
-        let bottoms = page.ask(
-            "['h1', '.findings', 'figure:not([hidden])', '.results .table']
-                .map((part) => document.querySelector(part).getBoundingClientRect().bottom)",
+fn the_verdicts_the_best_candidates_and_the_chart_are_on_the_first_screen_at_both_widths() {
+    let desk = Desk::new(super::decisions::WINDOWS);
+    assert_eq!(desk.run(&["run", "x.toml", "--quiet"]).code, Some(4));
+    let page = Page::of(&[&desk.only_run("results")]);
+    for size in [LAPTOP, PHONE] {
+        page.resize(size);
+        page.wait(FITS_THE_WIDTH, &json!(true));
+        let rows = "[...document.querySelectorAll('.candidates tbody tr')].filter((row) => row.checkVisibility())";
+        page.wait(&format!("{rows}.length"), &json!(if size == PHONE { 3 } else { 6 }));
+        let verdicts = page.ask("[...document.querySelector('.verdicts li').children].map((it) => it.textContent)");
+        assert_eq!(verdicts, json!(["write-p99 < 30.0 ms", "8 passed", "4 failed"]));
+        assert_eq!(page.ask(&format!("{rows}.every((row) => row.lastChild.textContent === 'passed')")), true);
+        let outside = page.ask(
+            "[...document.querySelectorAll('.verdicts li, .candidates td, #summary .chart')].filter((it) => {
+                const { right, bottom } = it.getBoundingClientRect();
+                return right > innerWidth || bottom > innerHeight;
+            }).map((it) => it.className || it.textContent)",
         );
-        let bottoms: Vec<f64> = serde_json::from_value(bottoms).expect("numbers");
-        assert!(bottoms.is_sorted() && bottoms[3] < f64::from(2 * LAPTOP[1]), "{bottoms:?}");
-        let height = page.ask("document.documentElement.scrollHeight");
-        assert!(height.as_u64().is_some_and(|height| height < u64::from(4 * LAPTOP[1])), "{height}");
-        page.is_quiet();
+        assert_eq!(outside, json!([]), "{size:?}");
+        assert!(page.pixels(0, "red > 150 && green < 90 && blue < 90") > 50, "the SLO is a line");
     }
+    page.run("document.querySelector('button.all').click()");
+    assert_eq!(page.ask("document.querySelector('.candidates tbody').lastChild.checkVisibility()"), true);
 }
 
 #[test]
@@ -219,7 +271,7 @@ const COVERAGE: &str =
 #[test]
 fn filters_on_the_axes_choose_the_charts() {
     let ran = fanouts();
-    let page = Page::of(&[&ran.finished.dir]);
+    let page = Page::of(&[&ran.finished.dir]).unfolded();
     assert_eq!(page.ask(COVERAGE), json!(["fanout=3, k=2"]));
     page.choose("coverage", "fanout", "1");
     page.wait(COVERAGE, &json!(["fanout=1, k=2"]));
@@ -268,7 +320,7 @@ fn three_lines() -> (Ran, Page) {
         load = { arrival = 'poisson', rate = [100, 400] }
         run = { warmup = '100ms', duration = '4s', repetitions = 2 }",
     ));
-    let page = Page::of(&[&ran.finished.dir]);
+    let page = Page::of(&[&ran.finished.dir]).unfolded();
     page.colour_scheme("light");
     page.wait("quorumbench.charts()[0].series.map((series) => series.drawn)", &json!([2, 2, 2]));
     (ran, page)
@@ -310,7 +362,7 @@ fn the_address_restores_the_selection() {
     let file = ran.finished.dir.join("report.html");
     report(&[&ran.finished.dir]).write(&file).expect("it can be written");
     let file = file.canonicalize().expect("it is there");
-    let page = Page::open(&format!("file://{}#at=matrix&off=latency-1.0,latency-1.2", file.display()));
+    let page = Page::open(&format!("file://{}#at=matrix&off=latency-1.0,latency-1.2", file.display())).unfolded();
     page.wait(FIRST_TWO, &json!([[0, 2, 0], [0, 2, 0]]));
     assert_eq!(page.ask(PRESSED), json!(["false", "true", "false"]));
     page.wait("scrollY > 0", &json!(true));
@@ -401,10 +453,10 @@ fn hostile_names_are_shown_as_text() {
     let ran = sweep();
     make_hostile(&ran.finished.dir);
     let page = Page::of(&[&ran.finished.dir]);
-    page.wait("quorumbench.charts()[0].series.map((series) => series.drawn)", &json!([2, 2, 2]));
+    page.wait("quorumbench.charts()[1].series.map((series) => series.drawn)", &json!([2, 2, 2]));
     let name = json!(hostile_name());
     assert_eq!(page.ask("document.querySelectorAll('#latency-1 .name')[2].textContent"), name);
-    assert_eq!(page.ask("quorumbench.charts()[0].series[2].name"), name);
+    assert_eq!(page.ask("quorumbench.charts()[1].series[2].name"), name);
     let title = page.ask("document.querySelector('h1').textContent");
     assert!(title.as_str().is_some_and(|text| text.contains(&hostile_name())), "{title}");
     assert_eq!(page.ask("[...document.querySelectorAll('#config td')].some((cell) => cell.textContent === document.querySelectorAll('#latency-1 .name')[2].textContent)"), json!(true));

@@ -73,7 +73,7 @@ fn each_format_replaces_its_earlier_export() {
 #[test]
 fn a_chart_that_the_user_drew_renamed_or_edited_stays() {
     let desk = desk_with_run();
-    let draw = ["report", "run", "--svg", "charts"];
+    let draw = ["report", "run", "--svg", "charts", "--all-charts"];
     succeeds(&desk, &draw);
     let chart = read(&desk, "charts/answer-1.svg");
     write(&desk, "charts/latency-2024.svg", "<svg/>");

@@ -52,7 +52,10 @@ fn a_commit_whose_submodule_is_slower_fails_and_has_a_summary() {
     });
     let (desk, said) = last.expect("a comparison");
     assert_eq!(said.code, Some(3), "{said:?}");
-    assert!(fs::read_to_string(desk.path("summary")).expect("a summary").contains("| worse"));
+    // The second file is for the step that comments.
+    for file in ["summary", "quorumbench-summary.md"] {
+        assert!(fs::read_to_string(desk.path(file)).expect("a summary").contains("| worse"));
+    }
 }
 
 #[test]

@@ -228,6 +228,16 @@ pub(super) fn said(output: &Output) -> String {
 pub(super) const BEFORE: [f64; 8] = [100.0, 101.0, 102.0, 103.0, 104.0, 105.0, 106.0, 107.0];
 
 #[test]
+fn a_metric_has_a_threshold_of_its_own() {
+    let at = tempfile::tempdir().expect("a folder");
+    let base = run_folder(at.path(), "base", "A", "real", &BEFORE);
+    let new = run_folder(at.path(), "new", "A", "real", &BEFORE.map(|ns| 1.2 * ns));
+    let code = |threshold| compare(&base, &new, &["--threshold", threshold]).status.code();
+    let thresholds = ["p99=40%", "outstanding=16,p99=40%", "p50=40%", "outstanding=1=40%"];
+    assert_eq!(thresholds.map(code), [0, 0, 3, 2].map(Some));
+}
+
+#[test]
 fn a_slower_run_fails_the_gate() {
     let at = tempfile::tempdir().expect("a folder");
     let base = run_folder(at.path(), "base", "A", "real", &BEFORE);

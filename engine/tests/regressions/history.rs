@@ -539,6 +539,50 @@ fn the_data_of_github_action_benchmark_is_a_history_in_any_unit() {
     assert!(all_text(&history(&file, &[])).contains("missing field `entries`"));
 }
 
+/// Writes a `data.js` with 17 nights of `put` and `get`, which both get 40 % slower on the thirteenth.
+fn step_at_commits(at: &Path, commit: fn(u64) -> String) -> PathBuf {
+    let entry = |night: u64| {
+        let value = if night < 12 { 100 } else { 140 } + night % 3;
+        let benches = ["put", "get"].map(|name| json!({"name": name, "value": value, "unit": "us"}));
+        json!({"commit": {"id": commit(night)}, "date": night * 86_400_000, "tool": "go", "benches": benches})
+    };
+    let file = at.join("data.js");
+    fs::write(&file, json!({"entries": {"kv": (0..17).map(entry).collect::<Vec<_>>()}}).to_string()).expect("written");
+    file
+}
+
+#[test]
+fn a_commit_that_had_both_levels_is_not_blamed() {
+    let at = tempfile::tempdir().expect("a folder");
+    let found = |commit| {
+        let file = step_at_commits(at.path(), commit);
+        let document: Json = serde_json::from_slice(&history(&file, &["--json"]).stdout).expect("JSON");
+        (document["series"][0]["blamed_commit"].clone(), all_text(&history(&file, &[])).contains("since commit"))
+    };
+    assert_eq!(found(|night| if night < 12 { "a" } else { "b" }.into()), (json!("b"), true));
+    assert_eq!(found(|night| if night < 3 { "a" } else { "b" }.into()), (Json::Null, false));
+    // An old commit is measured again after the step.
+    assert_eq!(found(|night| format!("c{}", if night == 15 { 5 } else { night })), (Json::Null, false));
+    assert!(program().arg("report").arg(at.path().join("data.js")).output().expect("it runs").status.success());
+    assert!(at.path().join("report.html").is_file());
+}
+
+#[test]
+fn a_series_or_a_metric_has_a_threshold_of_its_own() {
+    let at = tempfile::tempdir().expect("a folder");
+    let file = step_at_commits(at.path(), |night| format!("c{night}"));
+    let worse = |thresholds: &[&str]| {
+        let options: Vec<&str> = thresholds.iter().flat_map(|it| ["--threshold", it]).chain(["--json"]).collect();
+        let document: Json = serde_json::from_slice(&history(&file, &options).stdout).expect("JSON");
+        let series = document["series"].as_array().expect("series").iter().filter(|it| it["verdict"] == "worse");
+        series.map(|it| it["point"]["benchmark"].clone()).collect::<Json>()
+    };
+    assert_eq!([worse(&["put=50%"]), worse(&["get=10%", "50%"])], [json!(["get"]), json!(["get"])]);
+    assert_eq!([worse(&["time=50%"]), worse(&["kv=50%", "put,time=10%"])], [json!([]), json!(["put"])]);
+    let unknown = history(&file, &["--threshold", "pot=50%"]);
+    assert!(unknown.status.code() == Some(2) && all_text(&unknown).contains("`pot` applies to nothing"));
+}
+
 #[test]
 fn slow_nights_close_no_regression() {
     let nights = "A100 A101 A100 A101 A100 A101 A115 A116 A115 A160 A116 A115 A161 A115 A116 A115";

@@ -1,6 +1,7 @@
 //! Comparisons of runs and builds, and the gates that use them.
 
 mod action;
+mod comment;
 mod compare;
 mod defaults;
 mod external;

@@ -151,7 +151,7 @@ impl Shell {
     fn draw(&self, chart: &str) -> String {
         let latest = self.output.lines().find_map(|line| line.strip_prefix("Report: ")?.split("/report.html").next());
         let (name, runs) = chart.split_once(" of ").unwrap_or((chart, latest.unwrap_or_default()));
-        self.run(&format!("quorumbench report {runs} --out drawn.html --svg drawn"));
+        self.run(&format!("quorumbench report {runs} --out drawn.html --svg drawn --all-charts"));
         let charts = files_in(&self.folder.path().join("drawn"));
         let Some(path) = charts.iter().find(|path| stem(path) == name) else {
             panic!("there is no chart `{name}` among {:?}", charts.iter().map(|path| stem(path)).collect::<Vec<_>>());

@@ -334,11 +334,10 @@ fn hot_accounts_answers_with_the_throughput_that_conflicts_leave() {
     }
     assert!(per_s("2pc", "80") < per_s("2pc", "80000") / 2.0);
     assert_eq!(ran.best()["at"]["scheme"], "implicit");
-    let axes = ran.document["findings"]["what_matters"].as_array().expect("axes");
-    let scheme = axes.iter().find(|axis| axis["axes"][0] == "scheme").expect("an effect of the scheme");
-    let comparisons = scheme["effects"][0]["comparisons"].as_array().expect("comparisons");
-    let two_phase = comparisons.iter().find(|it| it["name"] == "2pc" && it["over"] == "implicit").expect("2pc");
-    let highest_ratio = two_phase["ratios"][1].as_f64().expect("a ratio");
+    let comparisons = ran.document["comparisons"].as_array().expect("comparisons").iter();
+    let mut two_phase = comparisons.filter(|it| it["over"]["scheme"] == "2pc" && it["axes"]["scheme"] == "implicit");
+    let hot = two_phase.find(|it| it["figure"] == "throughput" && it["axes"]["accounts"] == 80).expect("2pc");
+    let highest_ratio = hot["ratio"].as_f64().expect("a ratio").recip();
     assert_eq!(format!("{highest_ratio:.2}"), format!("{:.2}", per_s("2pc", "80") / per_s("implicit", "80")));
 }
 

@@ -28,7 +28,8 @@ pub(super) fn others(group: &Group) -> impl Iterator<Item = Caveat> {
         ),
     ]
     .into_iter()
-    .filter_map(|(applies, text)| applies.then(|| Caveat::Warning { text: text.into() }))
+    .filter(|&(applies, _)| applies)
+    .map(|(_, text)| Caveat::Warning { text: text.into() })
 }
 
 fn has_slow_disk(point: &Point) -> bool {

@@ -22,7 +22,7 @@ impl Contest<'_> {
 
     /// Returns the order of the points in each row, which begins with the settings that its finding names.
     pub(super) fn standings(&self) -> Vec<Standing> {
-        self.choices(|choice| Vec::from_iter(choice.standings())).into_iter().flatten().collect()
+        self.choices(|choice| choice.standings().collect::<Vec<_>>()).into_iter().flatten().collect()
     }
 
     fn choices<T>(&self, of: fn(Choice<'_>) -> T) -> Vec<T> {

@@ -56,7 +56,8 @@ impl Layout<'_> {
         let mut asked = unique(question.metrics.iter().map(|&metric| self.comparable(metric, &points)).filter(has));
         let costs = self.costs(limits);
         if let Some(index) = asked.iter().position(|metric| costs.first() == Some(metric)) {
-            asked.splice(index + 1..index + 1, costs[1..].iter().copied().filter(|it| !question.metrics.contains(it)));
+            let later = asked.split_off(index);
+            asked = unique(asked.into_iter().chain(costs.iter().copied()).chain(later));
         }
         if !asked.is_empty() {
             return asked;

@@ -11,7 +11,7 @@ use crate::lists::{bounds, median};
 /// Version of the document.
 pub(crate) const REPORT_SCHEMA: &str = "quorumbench.report/1";
 
-/// Whole report, in reading order. The page moves the sections with lines over a numeric axis to the front.
+/// Whole report, in reading order. The page moves the summary, and the sections with lines over a numeric axis, to the front.
 #[derive(Clone, Debug, Serialize)]
 pub struct ReportDocument {
     /// `REPORT_SCHEMA`.

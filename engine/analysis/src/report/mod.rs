@@ -109,9 +109,9 @@ impl Report {
         let mut layout = PageLayout::new(run_names(runs), results.as_ref().map(|section| section.id));
         layout.caption = caption(&Conditions::of_runs(runs));
         let alike = questions::alike(runs, &answers);
-        let mut sections = vec![questions::summary(runs, &answers, &alike, &groups, &mut layout)?];
-        layout.leading.extend(sections.iter().flatten().map(|section| section.id));
-        let mut notes = Vec::new();
+        let summary = questions::summary(runs, &answers, &alike, &groups, &mut layout)?;
+        layout.leading.extend(summary.as_ref().map(|section| section.id));
+        let (mut sections, mut notes) = (Vec::new(), Vec::new());
         if alike.len() > 1 {
             sections.push(results);
         } else {
@@ -129,7 +129,7 @@ impl Report {
         sections.extend([grids::matrix(commands), grids::heatmaps(&groups)]);
         let unused = setup::unused_hardware(&groups);
         sections.extend([setup::warnings(&groups), setup::config(runs)]);
-        sections.extend([setup::host(runs, &unused), setup::doctor(runs, &unused)]);
+        sections.extend([setup::host(runs, &unused), setup::doctor(runs, &unused), summary]);
         let document = answer::document(runs, answers, &groups, sections.into_iter().flatten().collect(), &mut layout);
         layout.fold(&document.sections);
         let mut unsaved = BTreeSet::new();

@@ -8,7 +8,7 @@ use super::document::Section;
 use super::layout::PageLayout;
 use super::slo::SloLines;
 use super::summary::{self, Subject};
-use crate::answer::{Answer, question_of};
+use crate::answer::{Answer, Focus, question_of};
 use crate::lists::grouped;
 use crate::points::{BadLine, Group, LABEL, RUN, amount, groups, run_names};
 
@@ -28,7 +28,7 @@ pub(super) fn alike(runs: &[StoredRun], answers: &[Answer]) -> Vec<Vec<usize>> {
         let (run, answer) = (&runs[index], &answers[index]);
         let is_amount = |axis: &str| run.points.keys().filter_map(|at| at.get(axis)).any(|it| amount(it).is_some());
         let amounts: Vec<&str> = run.axes().into_iter().filter(|axis| run.varies(axis) && is_amount(axis)).collect();
-        let is_of_curves = answer.focus.as_ref().is_some_and(|focus| focus.is_of_curves());
+        let is_of_curves = answer.focus.as_ref().is_some_and(Focus::is_of_curves);
         (!is_of_curves).then(|| (answer.metrics.first().map(|metric| metric.name), amounts))
     };
     grouped(0..runs.len(), question).into_iter().map(|(_, alike)| alike).collect()

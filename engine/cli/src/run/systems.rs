@@ -21,8 +21,8 @@ use super::sweep::with_logs;
 /// Option `--system`.
 #[derive(Debug, Args)]
 pub(crate) struct SystemArgs {
-    /// Adds the system that this TOML file describes, whose commands a run executes; or a bundled one: postgres, mongodb, valkey
-    /// or consul. It replaces the protocols of a config that does not name it. May be given several times
+    /// Adds the system that this TOML file describes, whose commands a run executes; or a bundled one: postgres, mongodb, valkey,
+    /// valkey-cluster or consul. It replaces the protocols of a config that does not name it. May be given several times
     #[arg(long, value_name = "FILE")]
     system: Vec<PathBuf>,
     /// The systems by their names, once they are registered.

@@ -58,7 +58,7 @@ impl Page {
 
 fn two_sizes() -> (Ran, Page) {
     let ran = sizes();
-    let page = Page::of(&[&ran.finished.dir]);
+    let page = Page::of(&[&ran.finished.dir]).unfolded();
     page.resize(LAPTOP);
     (ran, page)
 }
@@ -101,7 +101,7 @@ fn percentiles_open_at_the_highest_rate_that_all_hold() {
 #[test]
 fn a_sweep_opens_over_the_questions_axis_and_offers_the_others() {
     let ran = fanouts();
-    let page = Page::of(&[&ran.finished.dir]);
+    let page = Page::of(&[&ran.finished.dir]).unfolded();
     let along = "quorumbench.charts().filter(({ figure }) => figure.startsWith('sweep')).map(({ x }) => x.label)";
     assert_eq!(page.ask(along), json!(["fanout", "fanout"]));
     for axis in ["nodes", "k", "fanout"] {
@@ -229,7 +229,7 @@ fn names_stay_text_in_saved_files() {
             line["axes"]["protocol"] = FORMULA.into();
         }
     });
-    let page = Page::of(&[&ran.finished.dir]);
+    let page = Page::of(&[&ran.finished.dir]).unfolded();
     for chart in ["latency-1-1", "percentiles-1", "answer-1"] {
         let rows = page.save_csv(chart);
         for name in [format!("'{FORMULA}"), hostile_name()] {

@@ -42,7 +42,7 @@ fn a_list_of_versions_is_stored_and_resumed_as_written() {
         desk.stored("points.jsonl").lines().map(|line| whole(line)["axes"]["mock_version"].to_string()).collect();
     versions.sort();
     assert_eq!(versions, [r#""3.1""#, r#""3.10""#]);
-    assert_eq!(desk.run(&["report", "--svg", "charts"]).code, Some(0));
+    assert_eq!(desk.run(&["report", "--svg", "charts", "--all-charts"]).code, Some(0));
     assert!(!desk.path("charts/sweep-1-1.svg").exists(), "versions are no numeric axis");
     assert_eq!(manifest(&stored)["spec"]["mock"]["version"], serde_json::json!(["3.1", "3.10"]));
 }

@@ -13,9 +13,6 @@ const X_AXIS = "x-axis";
 const SUMMARY = "summary";
 /** Labels of the findings that decide the question, if they precede the table. */
 const DECIDING = ["Verdict", "Problems", "Best", "Downtime", "Sustained", "What matters"];
-const isNarrow = matchMedia("(max-width: 56rem)");
-/** Candidates that are shown before the reader asks for all. */
-const FIRST_CANDIDATES = isNarrow.matches ? 3 : 6;
 /** Most rows of a table of results without filters. */
 const MAX_UNFILTERED_ROWS = 12;
 
@@ -209,24 +206,22 @@ function drawVerdicts(tallies) {
 
 /** Draws the best candidates, with a button for the others. The last column has the verdict on each. */
 function drawCandidates({ entries, table: [head, ...rows] }) {
-  const row = ([name, ...cells], at) => {
+  const row = ([name, ...cells]) => {
     const verdict = cells.pop();
     const kind = ["passed", "undecided"].includes(verdict) ? verdict : "failed";
     const last = element("td", null, verdict ? element("span", { class: `verdict ${kind}` }, verdict) : null);
-    const made = element("tr", null, element("th", { scope: "row" }, name), ...cells.map((value) => element("td", null, unbroken(value))), last);
-    made.hidden = at >= FIRST_CANDIDATES;
-    return made;
+    return element("tr", null, element("th", { scope: "row" }, name), ...cells.map((value) => element("td", null, unbroken(value))), last);
   };
   const body = element("tbody", null, ...rows.map(row));
   const titles = element("thead", null, element("tr", null, ...head.map((title) => element("th", { scope: "col" }, title))));
   const made = element("table", { class: "candidates", "aria-label": "Candidates, the best first" }, titles, body);
   made.style.setProperty("--columns", head.length - 1);
   const more = tool(`Show all ${rows.length} candidates`, "The best come first", () => {
-    for (const each of body.rows) each.hidden = false;
+    made.classList.add("whole");
     more.replaceWith(...entries.map(({ text: note }) => drawNote(note)));
   });
   more.className = "all";
-  return rows.length > FIRST_CANDIDATES ? [made, more] : [made];
+  return [made, more];
 }
 
 function drawLine({ label, entries: statements, table: [head, ...rows] }) {
