@@ -4,7 +4,9 @@ use quorumbench_config::spec::metrics::Metric;
 use quorumbench_config::text::shortened;
 use quorumbench_config::text::terminal::visible;
 use quorumbench_harness::results::{Coordinates, StoredRun};
+use serde_json::Value as Json;
 
+use crate::lists::listed;
 use crate::max_throughput_of_runs::HIGHEST_RATE;
 use crate::places::axis_text;
 
@@ -25,37 +27,37 @@ impl Threshold {
     /// Returns the share that applies to a metric at a point of an experiment: the last with a selector that fits, or else the last
     /// without one.
     pub(crate) fn of(all: &[Self], experiment: &str, point: &Coordinates, metric: Metric) -> Option<f64> {
-        let fits = |term: &str| names_metric(term, metric) || names_place(term, experiment, point);
-        let fitting = all.iter().filter(|each| each.selects(&fits));
+        let fitting = all.iter().filter(|each| each.applies(experiment, point, metric));
         fitting.max_by_key(|each| each.selector.is_some()).map(|each| each.share)
     }
 
-    /// Refuses a threshold that applies to none of these metrics in any of the runs.
+    /// Refuses a threshold that applies to none of these metrics at any point of the runs.
     pub(crate) fn check(all: &[Self], runs: &[StoredRun], metrics: &[Metric]) -> Result<(), String> {
-        let is_metric = |term: &str| metrics.iter().any(|&metric| names_metric(term, metric));
+        let points = || runs.iter().flat_map(|run| run.points.iter().map(move |(at, lines)| (run.name(), at, lines)));
+        let has = |lines: &[Json], metric: Metric| lines.iter().any(|line| metric.rank_value(line).is_some());
         let is_used = |each: &&Self| {
-            let mut places = runs.iter().flat_map(|run| run.points.keys().map(move |point| (run.name(), point)));
-            each.selector.is_none()
-                || places.any(|(name, point)| each.selects(&|term| is_metric(term) || names_place(term, name, point)))
+            points().any(|(name, at, lines)| metrics.iter().any(|&it| each.applies(name, at, it) && has(lines, it)))
         };
-        let Some(selector) = all.iter().find(|each| !is_used(each)).and_then(|each| each.selector.as_ref()) else {
-            return Ok(());
-        };
+        let unused = all.iter().filter(|each| each.selector.is_some()).find(|each| !is_used(each));
+        let Some(selector) = unused.and_then(|each| each.selector.as_ref()) else { return Ok(()) };
+        let judged = metrics.iter().filter(|&&metric| points().any(|(.., lines)| has(lines, metric)));
         Err(format!(
-            "--threshold for `{}` applies to nothing: name a metric that is judged, an experiment, a benchmark, or a setting such as replicas=5",
-            visible(&shortened(selector))
+            "--threshold for `{}` applies to nothing: name an experiment, a benchmark, a setting such as replicas=5, or one of the metrics {}",
+            visible(&shortened(selector)),
+            listed(judged, |metric| metric.label().to_owned(), ", ")
         ))
     }
 
-    /// A benchmark's name may have commas of its own, so the whole selector is tried first.
-    fn selects(&self, fits: &dyn Fn(&str) -> bool) -> bool {
-        self.selector.as_deref().is_none_or(|selector| {
-            let has_metric = |(place, last): (&str, &str)| fits(place.trim()) && fits(last.trim());
-            fits(selector)
-                || selector.rsplit_once(',').is_some_and(has_metric)
-                || selector.split(',').all(|it| fits(it.trim()))
-        })
+    fn applies(&self, experiment: &str, point: &Coordinates, metric: Metric) -> bool {
+        let fits = |term: &str| names_metric(term, metric) || names_place(term, experiment, point);
+        self.selector.as_deref().is_none_or(|selector| all_fit(selector, &fits))
     }
+}
+
+/// Returns true if some of its commas divide a selector into terms that all fit. A benchmark's name may have commas of its own.
+fn all_fit(selector: &str, fits: &dyn Fn(&str) -> bool) -> bool {
+    let mut commas = selector.match_indices(',');
+    fits(selector.trim()) || commas.any(|(at, _)| fits(selector[..at].trim()) && all_fit(&selector[at + 1..], fits))
 }
 
 /// Parses a percentage: `5%` is 0.05.
@@ -75,7 +77,9 @@ fn names_metric(term: &str, metric: Metric) -> bool {
 fn names_place(term: &str, experiment: &str, point: &Coordinates) -> bool {
     let is_setting = |(axis, value): (&String, &String)| {
         let has_axis = |(name, own): (&str, &str)| own == value && [axis.as_str(), axis_text(axis)].contains(&name);
-        term == value || term.split_once('=').is_some_and(has_axis)
+        // An imported benchmark may have its unit after its name.
+        value.strip_prefix(term).is_some_and(|rest| rest.is_empty() || rest.starts_with(" ("))
+            || term.split_once('=').is_some_and(has_axis)
     };
     term == experiment || point.iter().any(is_setting)
 }
@@ -101,7 +105,7 @@ mod tests {
             let all: Vec<_> = texts.iter().map(|text| Threshold::parse(text).expect("valid")).collect();
             Threshold::of(&all, "nightly", &point, Metric::known("p99")).map(|share| (100.0 * share).round() as u32)
         };
-        for fitting in ["p99", "nightly", "replicas=5", "replicas=5, P99", "put, n=1", "put, n=1,p99"] {
+        for fitting in ["p99", "nightly", "replicas=5", "replicas=5, P99", "put, n=1", "nightly,put, n=1,p99"] {
             assert_eq!(percent(&["p99=1%", &format!("{fitting}=20%"), "7%"]), Some(20), "{fitting}");
         }
         for other in ["p50", "replicas=3", "replicas=5,p50", "put", ""] {

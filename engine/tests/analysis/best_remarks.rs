@@ -10,7 +10,9 @@ use crate::support::simulated_run::SimulatedRun;
 fn a_median_from_before_a_failover_comes_with_the_latency_after_it() {
     let found = findings(&format!("{FLEXIBLE}faults = [{{ at = '6s', kind = 'kill' }}]"), &[]);
     assert_eq!(found["best"][0]["at"], json!({"phase2": "2"}));
-    assert!(found["best"][0]["p99_across_fault"][0]["after_ns"][0].as_f64() > Some(60e6), "the new leader is far away");
+    let values = found["best"][0]["values"].as_array().expect("values");
+    let after = values.iter().find(|it| it[0] == "after.p99").expect("the latency after the fault");
+    assert!(after[1]["value"].as_f64() > Some(60e6), "the new leader is far away");
     assert!(kinds_of_problems(&found).contains(&"stays_slow"));
 
     let recovered = findings(FAILOVER, &[]);
@@ -32,7 +34,11 @@ fn clients_that_cannot_send_the_load_are_named_beside_the_nearest_setting() {
         network.nic = '50Mbit'
         load = { rate = 1000, payload = '8KiB', clients = 1 }
         run = { warmup = '200ms', duration = '1s' }";
-    assert_eq!(findings(config, &[])["best"][0]["limited_by_generator"].as_array().unwrap().len(), 2);
+    let bottleneck = findings(config, &[])["bottlenecks"][0].take();
+    assert_eq!(
+        [&bottleneck["bottleneck"]["resource"], &bottleneck["scope"]["count"]],
+        [&json!("generator"), &json!(2)]
+    );
 }
 
 #[test]

@@ -53,6 +53,14 @@ fn the_batches_that_save_most_cpu_time_within_an_slo_win() {
 }
 
 #[test]
+fn a_longer_outage_is_not_cheaper() {
+    let fault = "faults = [{ at = '500ms', kind = 'kill' }]\nquestion.slo = 'downtime<2500ms'";
+    let ran =
+        SimulatedRun::of_cluster(fault, &["election_timeout=150ms,1s", "rate=300", "duration=3s", "repetitions=3"]);
+    assert_eq!([&ran.best()["metric"], &ran.best()["at"]["election_timeout"]], ["no-service", "150ms"]);
+}
+
+#[test]
 fn run_and_tune_both_choose_the_longest_interval_of_equal_bandwidth_within_the_slo() {
     let (intervals, slo) = ("interval=1ms,10ms,100ms,1s", "time-to-97.5<2s");
     let (desk, document) = run(&format!("tune = ['gossip.interval']\n{RUMOR}"), &[intervals, &format!("slo={slo}")]);
@@ -72,6 +80,16 @@ fn the_table_has_the_winner_of_a_tie_break() {
     assert_eq!([&best["at"], &best["tie_break"]["metric"]], [&json!({"k": "1", "fanout": "8"}), &json!("time-to-99")]);
     let cells = document["cells"].as_array().expect("cells");
     assert!(cells.iter().any(|cell| cell["axes"] == json!({"k": 1, "fanout": 8})), "{cells:?}");
+}
+
+#[test]
+fn all_winners_lead_the_candidates_of_a_report() {
+    let (desk, document) = run(RUMOR, &["k=3,4", "fanout=4,8", "gossip.payload=64B,128B", "metrics=residue,time"]);
+    let best = &document["findings"]["best"][0]["tie_break"]["best"];
+    let html = fs::read_to_string(desk.only_run("results").join("report.html")).expect("a report");
+    let table = html.split_once("Candidates").expect("a table").1;
+    let rows = table.split("[&#34;k=").skip(1).take(best.as_array().expect("winners").len());
+    assert_eq!(rows.map(|row| row.contains("fanout=8")).collect::<Vec<_>>(), [true; 4], "{best}");
 }
 
 #[test]
@@ -100,7 +118,7 @@ fn a_size_that_missed_no_node_by_chance_is_not_set_apart_but_a_high_loss_is() {
     assert_eq!([&sizes.largest("nodes")["metric"], &sizes.largest("nodes")["failing"]], [&json!("rounds"), &json!([])]);
     sizes.spans("nodes", ["20", "2,000"], 1.8..3.0);
     let losses = SimulatedRun::of(RUMOR, &["gossip.loss=0,0.7", "metrics=rounds"]);
-    assert_eq!(losses.largest("loss")["failing"][0]["names"], json!(["0.7"]));
+    assert_eq!(losses.largest("gossip_loss")["failing"][0]["names"], json!(["0.7"]));
 }
 
 #[test]
@@ -171,7 +189,7 @@ fn a_report_opens_with_the_metric_of_its_slo_over_the_axis_that_matters() {
 #[test]
 fn runs_side_by_side_have_names_and_share_a_chart_only_for_one_question() {
     let desk = Desk::new(RUMOR);
-    for (name, set) in [("small", "nodes=20,40"), ("large", "nodes=80,160"), ("fanouts", "fanout=3,4")] {
+    for (name, set) in [("small", "nodes=20,40"), ("large", "nodes=[80,160]"), ("fanouts", "fanout=3,4")] {
         let said =
             desk.run(&["run", "x.toml", "--quiet", "--out", name, "--set", set, "--set", &format!("name={name}")]);
         assert_eq!(said.code, Some(0), "{said:?}");

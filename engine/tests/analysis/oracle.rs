@@ -396,6 +396,8 @@ fn value(metric: &str, line: &Json) -> Option<f64> {
         }
         other => {
             let places = [
+                ("cpu", "/cost/cpu_ns_per_command"),
+                ("wire-bytes", "/cost/wire_bytes_per_command"),
                 ("disagreements", "/agreement/disagreements"),
                 ("double-spends", "/forks/double_spends"),
                 ("heights", "/heights/per_s"),

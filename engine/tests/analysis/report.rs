@@ -69,6 +69,7 @@ fn a_sweep_is_drawn_as_it_was_stored() {
         "config",
         "host",
         "doctor",
+        "summary",
     ];
     assert_eq!(sections(&report), expected, "what there is, and nothing else");
 
@@ -181,7 +182,10 @@ fn loops_of_both_kinds_never_share_a_chart() {
 fn gossip_stands_beside_its_theory() {
     let ran = gossip();
     let report = report(&[&ran.finished.dir]);
-    assert_eq!(sections(&report), ["answer", "epidemics", "coverage", "sweep", "rounds", "config", "host", "doctor"]);
+    assert_eq!(
+        sections(&report),
+        ["answer", "epidemics", "coverage", "sweep", "rounds", "config", "host", "doctor", "summary"]
+    );
     let lines = lines(&ran.finished.dir);
     let [figure] = &section(&report, "rounds").charts[..] else { panic!("one metric") };
     assert_eq!(names(figure), ["push", "pull", "push: theory", "pull: theory"]);
@@ -203,7 +207,7 @@ fn gossip_stands_beside_its_theory() {
 fn replicas_that_reconcile_have_a_table_of_bytes() {
     let ran = reconciliation();
     let report = report(&[&ran.finished.dir]);
-    assert_eq!(sections(&report), ["answer", "convergence", "config", "host", "doctor"]);
+    assert_eq!(sections(&report), ["answer", "convergence", "config", "host", "doctor", "summary"]);
     let [table] = &section(&report, "convergence").tables[..] else { panic!("one table") };
     let bytes: Vec<Option<f64>> = table.rows.iter().map(|row| row.cells[0].value).collect();
     let stored = lines(&ran.finished.dir);
@@ -308,7 +312,7 @@ fn the_report_ends_with_the_doctors_findings() {
     let doctor = json!({"findings": [finding], "deltas": {"steal_ms": 12}});
     edit_manifest(&ran.finished.dir, |manifest| manifest["doctor"] = doctor.clone());
     let report = report(&[&ran.finished.dir]);
-    assert_eq!(sections(&report).last(), Some(&"doctor"));
+    assert_eq!(sections(&report).into_iter().rfind(|id| *id != "summary"), Some("doctor"));
     let [findings, deltas] = &section(&report, "doctor").tables[..] else { panic!("two tables") };
     let said: Vec<&str> = findings.rows[0].cells.iter().map(|cell| cell.text.as_str()).collect();
     assert_eq!(
@@ -380,7 +384,7 @@ fn charts_of_an_earlier_report_do_not_stay() {
         assert_eq!(there(), expected);
         before = charts;
     }
-    assert_eq!(before, ["charts/answer-1.svg", "charts/answer-2.svg"]);
+    assert_eq!(before, ["charts/summary-1.svg"]);
 }
 
 #[test]
@@ -436,11 +440,9 @@ fn every_chart_is_an_svg_with_its_lines() {
     for ran in [sweep(), failover(), gossip()] {
         let report = report(&[&ran.finished.dir]);
         let figures: Vec<&ChartGroup> = report.document().sections.iter().flat_map(|section| &section.charts).collect();
-        let (bars, charts): (Vec<_>, Vec<_>) = report
-            .charts()
-            .into_iter()
-            .partition(|(name, _)| name.starts_with("answer-") || name.starts_with("stages-"));
         let described = report.document().sections.iter().flat_map(|section| &section.bars);
+        let (bars, charts): (Vec<_>, Vec<_>) =
+            report.charts().into_iter().partition(|(name, _)| described.clone().any(|bars| bars.id == *name));
         for ((name, svg), described) in bars.iter().zip(described) {
             let read = roxmltree::Document::parse(svg).expect("XML");
             let texts: Vec<&str> = read.descendants().filter_map(|node| node.text()).map(str::trim).collect();

@@ -41,9 +41,9 @@ fn a_missed_slo_leads_the_report_and_is_a_line_in_the_charts_of_its_metric() {
     let answer = &report.document().answer;
     assert_eq!(answer[0], "SLO: p99<10ms is missed at 1 of 2 points, and met at sync=1ms");
     assert!(answer[1].starts_with("SLO: p99 is ") && answer[1].contains("sync=8ms"), "{answer:?}");
-    assert_eq!(charts_with(&report, "SLO: p99 < 10.0 ms"), ["answer-1", "sweep-1-2"]);
+    assert_eq!(charts_with(&report, "SLO: p99 < 10.0 ms"), ["answer-1", "sweep-1-1", "summary-1"]);
     let charts: BTreeMap<_, _> = report.charts().into_iter().collect();
-    assert!(["answer-1", "sweep-1-2"].iter().all(|name| charts[*name].contains("stroke=\"#b3261e\"")));
+    assert!(["answer-1", "sweep-1-1", "summary-1"].iter().all(|name| charts[*name].contains("stroke=\"#b3261e\"")));
 }
 
 #[test]

@@ -76,7 +76,7 @@ fn a_sweep_of_intervals_is_answered_and_drawn_in_times() {
         report(&[&desk.only_run("results")])
             .html()
             .replace("&#34;", "\"")
-            .contains(r#""leading":["tradeoff","rounds""#)
+            .contains(r#""leading":["summary","tradeoff","rounds""#)
     );
     fails(&desk.run(&["tune", "x.toml", "--goal", "min-rounds"]), 2, &["rounds of different lengths"]);
 }
@@ -126,7 +126,9 @@ fn a_slower_rumor_is_no_cheaper() {
         ],
         0,
     );
-    assert_eq!(search["recommendation"], "--set gossip.interval=100ms");
+    // The longer interval wins a tie, and not by its bytes.
+    assert_eq!(search["recommendation"], "--set gossip.interval=500ms");
+    assert!(search.to_string().contains("it ties with gossip.interval=100ms (1.00x"), "{search}");
 }
 
 #[test]

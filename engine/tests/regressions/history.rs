@@ -579,8 +579,10 @@ fn a_series_or_a_metric_has_a_threshold_of_its_own() {
     };
     assert_eq!([worse(&["put=50%"]), worse(&["get=10%", "50%"])], [json!(["get"]), json!(["get"])]);
     assert_eq!([worse(&["time=50%"]), worse(&["kv=50%", "put,time=10%"])], [json!([]), json!(["put"])]);
-    let unknown = history(&file, &["--threshold", "pot=50%"]);
-    assert!(unknown.status.code() == Some(2) && all_text(&unknown).contains("`pot` applies to nothing"));
+    for absent in ["pot=50%", "cpu=50%", "put,p99=50%"] {
+        let said = history(&file, &["--threshold", absent]);
+        assert!(said.status.code() == Some(2) && all_text(&said).contains("applies to nothing"), "{absent}");
+    }
 }
 
 #[test]

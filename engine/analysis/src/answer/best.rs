@@ -63,7 +63,6 @@ fn finding(choice: Choice<'_>) -> Best {
         conditions: choice.conditions.iter().map(|axis| axis.name.clone()).collect(),
         obstacle: choice.obstacle(),
         within: tied_within(&choice),
-        tie_break: contest.tie_break(outcomes, &leaders),
         has_lower_bounds: others.any(|(_, it)| it.evidence == Evidence::Bounded),
         has_brackets: outcomes.iter().any(|outcome| {
             leaders.iter().filter_map(|place| outcome.eligible.get(place)).any(|cell| cell.found().is_bracket)
@@ -84,6 +83,7 @@ fn finding(choice: Choice<'_>) -> Best {
         at: choice.at,
         tied: choice.tied,
         undecided: choice.undecided,
+        tie_break: choice.tie_break,
     }
 }
 

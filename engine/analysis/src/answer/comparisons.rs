@@ -164,7 +164,8 @@ pub(super) fn deciding(metrics: &[Cells<'_>], question: &Question, limits: Optio
         let is_negligible = question.metrics.is_empty() && cells.is_negligible();
         !cells.is_chance() && !is_negligible && !is_settled(cells.metric)
     };
-    let costs = metrics[0].layout.costs(limits);
+    // If no settings are eligible, the nearest are not those that cost least.
+    let costs = metrics[0].layout.costs(limits.filter(|_| metrics[0].all().any(|cell| cell.obstacle.is_none())));
     let is_cost = |index: &usize| costs.contains(&metrics[*index].metric);
     let mut open: Vec<usize> = (0..metrics.len()).filter(|&index| is_open(&metrics[index])).collect();
     open.shared_sort_by_key(|index| question.metrics.is_empty() && !is_cost(index));

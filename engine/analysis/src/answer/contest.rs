@@ -44,6 +44,7 @@ pub(super) struct Choice<'a> {
     pub(super) at: Place,
     pub(super) tied: Vec<Place>,
     pub(super) undecided: Vec<Place>,
+    pub(super) tie_break: Option<TieBreak>,
 }
 
 impl<'a> Contest<'a> {
@@ -196,29 +197,35 @@ impl<'a> Choice<'a> {
         let level: BTreeSet<&Place> = tied.iter().chain([&at]).collect();
         undecided.retain(|place| !level.contains(place));
         // Among settings that the first metric cannot tell apart, chance has put one first.
-        if let Some(TieBreak { best, .. }) = contest.tie_break(outcomes, &level.into_iter().chain(&undecided).collect())
+        let tie_break = contest.tie_break(outcomes, &level.into_iter().chain(&undecided).collect());
+        if let Some(TieBreak { best, .. }) = &tie_break
             && let Some(winner) = tied.iter_mut().chain(&mut undecided).find(|place| best.first() == Some(place))
         {
             std::mem::swap(&mut at, winner);
         }
-        Self { contest, outcomes, scope, conditions, at, tied, undecided }
+        Self { contest, outcomes, scope, conditions, at, tied, undecided, tie_break }
     }
 
     pub(super) fn standings(&self) -> impl Iterator<Item = Standing> {
-        let tied: BTreeSet<&Place> = self.tied.iter().collect();
+        let (recommended, leaders) = (self.recommended(), self.leaders());
         self.outcomes.iter().map(move |Outcome { ranking, .. }| {
             let all = ranking.ranked.iter().chain(ranking.ruled_out.iter().map(|(cell, _)| cell));
-            let key = |place: Place| (place != self.at, !tied.contains(&place));
+            let key = |place: Place| (place != self.at, !recommended.contains(&place), !leaders.contains(&place));
             let mut all: Vec<_> = all.map(|cell| (key(self.contest.place(cell)), cell.point.id())).collect();
             all.shared_sort_by_key(|&(key, _)| key);
             let (points, is_decided) = (all.iter().map(|&(_, point)| point).collect(), !ranking.ranked.is_empty());
-            Standing { points, winners: if is_decided { all.len().min(1 + tied.len()) } else { 1 }, is_decided }
+            Standing { points, winners: if is_decided { all.len().min(recommended.len()) } else { 1 }, is_decided }
         })
     }
 
     /// Returns the best settings, and those that tie with them or may do so.
     pub(super) fn leaders(&self) -> BTreeSet<&Place> {
         self.tied.iter().chain([&self.at]).chain(&self.undecided).collect()
+    }
+
+    /// Returns the leaders that remain after a tie-break.
+    pub(super) fn recommended(&self) -> BTreeSet<&Place> {
+        self.tie_break.as_ref().map_or_else(|| self.leaders(), |it| it.best.iter().chain([&self.at]).collect())
     }
 
     pub(super) fn obstacle(&self) -> Option<Obstacle> {

@@ -33,7 +33,7 @@ pub(super) const WAKE_UPS: &str = "rounds-per-second";
 
 impl Layout<'_> {
     /// Returns the metrics of the question that some point has, or else those of the SLO and the family's main ones that are not all
-    /// zero.
+    /// zero. `after.p99` is added if latency does not recover from a fault.
     ///
     /// Without a question, the first three of these are taken, and then those costs, the fractions of the SLO, and the recovery from a burst:
     ///
@@ -59,8 +59,11 @@ impl Layout<'_> {
             let later = asked.split_off(index);
             asked = unique(asked.into_iter().chain(costs.iter().copied()).chain(later));
         }
+        // A median from before a failover would hide that the new leader is slower.
+        let stays_slow = points.iter().any(|point| problems::is_usual(point, "stays_slow"));
+        let lasting = Some(Metric::known("after.p99")).filter(|metric| stays_slow && has(metric));
         if !asked.is_empty() {
-            return asked;
+            return unique(asked.into_iter().chain(lasting));
         }
         // An open loop answers what it offers.
         let tells = |metric: &Metric| {
@@ -117,16 +120,17 @@ impl Layout<'_> {
         // A share that the SLO limits is seldom one to rank by, so it comes last.
         let shares = limits.into_iter().flat_map(Limits::metrics).filter(|it| it.is_share() && has(it));
         let recovery = Some(Metric::known("p99-back")).filter(|it| points.iter().any(|it| has_burst(it)) && tells(it));
-        unique(metrics.into_iter().chain(costs).chain(recovery).chain(shares))
+        unique(metrics.into_iter().chain(costs).chain(recovery).chain(lasting).chain(shares))
     }
 
     /// Returns the costs by which settings are ranked once they meet an SLO on speed, or on the nodes that gossip reaches. A closed loop
-    /// and a curve ask for throughput instead.
+    /// and a curve ask for throughput instead. Faults leave no cost to compare, because a longer outage makes larger, cheaper batches.
     pub(super) fn costs(&self, limits: Option<&Limits>) -> Vec<Metric> {
         let (points, trade_off) = (self.points(), self.family.trade_off.as_ref());
         let mut limited = limits.into_iter().flat_map(Limits::metrics);
         let is_settled = limited.any(|metric| metric.is_speed() || trade_off.is_some() && metric.is_share());
-        if !is_settled || self.settings().is_empty() || points[0].is_closed() || points[0].is_searched {
+        let has_no_cost = |it: &&Point| it.is_closed() || it.is_searched || !it.lines[0]["faults"][0].is_null();
+        if !is_settled || self.settings().is_empty() || points.iter().any(has_no_cost) {
             return Vec::new();
         }
         let has = |metric: &Metric| points.iter().any(|point| point.value(*metric) > Some(0.0));

@@ -126,7 +126,7 @@ impl Obstacle {
     }
 }
 
-pub(super) fn is_near(a: f64, b: f64) -> bool {
+fn is_near(a: f64, b: f64) -> bool {
     ratio(a, b).max(ratio(b, a)) <= 1.0 + MIN_DIFFERENCE
 }
 
@@ -192,7 +192,9 @@ pub(super) fn difference(all: &Cells<'_>, cells: [&Cell<'_>; 2]) -> Difference {
         |kind: &WarningKind| kind.severity == WarningSeverity::Disturbing && !(compares_limits && kind.is_of_generator);
     let is_disturbed = worse.handicap(&cells, disturbs).is_some();
     let is_luck = cells[0].is_zero_by_chance(all.metric, other) || cells[1].is_zero_by_chance(all.metric, base);
-    let is_luck = is_luck || cells.iter().all(|cell| is_backoff(cell, all.metric)) && difference.factor() < MAX_BACKOFF;
+    let is_luck = is_luck
+        || difference.evidence == Evidence::Differs
+            && cells.iter().all(|cell| difference.factor() < luck_of_losses(cell, all.metric));
     let is_luck = is_luck || all.metric.name == "p50" && may_swap_medians(cells);
     if is_luck || is_disturbed && difference.factor() < MAX_DISTURBANCE {
         difference.evidence = Evidence::Noisy;
@@ -207,12 +209,18 @@ fn may_swap_medians(cells: [&Cell<'_>; 2]) -> bool {
     steps.iter().any(Option::is_some) && low <= other_high && other_low <= high
 }
 
-/// Returns true for a tail latency of a few repetitions that retransmission timeouts decide. One more lost packet doubles it.
-fn is_backoff(cell: &Cell<'_>, metric: Metric) -> bool {
+/// Returns the factor by which lost packets may change a tail latency by chance. If retransmission timeouts decide it, one more lost
+/// packet doubles it.
+fn luck_of_losses(cell: &Cell<'_>, metric: Metric) -> f64 {
     const MIN_TIMEOUT_NS: f64 = 200e6;
     let is_lossy =
         cell.point.results.iter().any(|it| it.faults.is_empty()) && amount(cell.point.axis("loss")) > Some(0.0);
-    is_lossy && metric.quantile() >= Some(0.99) && cell.size() >= MIN_TIMEOUT_NS && cell.point.lines.len() < 5
+    match cell.point.lines.len() {
+        _ if !is_lossy || metric.quantile() < Some(0.99) => 0.0,
+        ..5 if cell.size() >= MIN_TIMEOUT_NS => 4.0,
+        1 => 1.5,
+        _ => 0.0,
+    }
 }
 
 /// Returns the obstacle of a cell: its own, or a doubt that not all other candidates share.
@@ -275,5 +283,3 @@ const MAX_LUCK: f64 = 1.15;
 const MAX_SHARE_GAP: f64 = 0.02;
 /// The largest factor that a disturbance of only the worse candidate may explain.
 const MAX_DISTURBANCE: f64 = 2.0;
-/// The largest factor that chance may explain between such tail latencies.
-const MAX_BACKOFF: f64 = 4.0;

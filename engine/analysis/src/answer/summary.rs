@@ -2,8 +2,8 @@
 
 use quorumbench_config::sorting::SharedSort;
 use quorumbench_config::spec::metrics::Metric;
-use quorumbench_config::text::NONE;
 use quorumbench_config::text::terminal::visible;
+use quorumbench_config::text::{NONE, joined};
 use quorumbench_harness::results::Coordinates;
 
 use super::cells::{Cell, Cells, Standing};
@@ -14,6 +14,7 @@ use super::findings::MetricName;
 use super::wording::{marked, name};
 use crate::limits::Limits;
 use crate::lines::{Entry, Line};
+use crate::lists::distinct;
 use crate::places::Place;
 
 /// The subject of a report's first chart.
@@ -63,9 +64,15 @@ pub(super) fn candidates(contest: &Contest<'_>, standings: &[Standing], limits: 
     };
     let names = contest.metrics.iter().map(|cells| name(cells.metric));
     let head = ["settings"].into_iter().chain(names).chain([limits.map_or("", |_| "SLO")]).map(String::from).collect();
-    let rows = ranked.iter().take(MAX_ROWS).filter_map(|&(_, &point)| contest.metrics[0].of_id(point)).map(row);
-    let note = (ranked.len() > MAX_ROWS).then(|| format!("These are the first {MAX_ROWS} of {}.", ranked.len()));
-    Line { table: [head].into_iter().chain(rows).collect(), ..Line::new("Candidates", note.map(Entry::main)) }
+    let shown = ranked.iter().take(MAX_ROWS).filter_map(|&(_, &point)| contest.metrics[0].of_id(point));
+    let cells = shown.clone().flat_map(|cell| contest.metrics.iter().filter_map(|cells| cells.of_point(cell.point)));
+    let marks = distinct(cells.flat_map(Cell::marks));
+    let notes = [
+        (!marks.is_empty()).then(|| format!("* {}", joined(&marks, "or"))),
+        (ranked.len() > MAX_ROWS).then(|| format!("The table has the first {MAX_ROWS} of {}.", ranked.len())),
+    ];
+    let table = [head].into_iter().chain(shown.map(row)).collect();
+    Line { table, ..Line::new("Candidates", notes.iter().flatten().map(Entry::main)) }
 }
 
 const MAX_ROWS: usize = 100;

@@ -19,7 +19,7 @@ impl Tracking {
         let unproven =
             judged.iter().filter(|(each, verdict)| *verdict == SeriesVerdict::NotWorse && each.lacks_evidence());
         let undecided = [
-            (count(|verdict| verdict == SeriesVerdict::Suspect), "may be worse, which the next run will show"),
+            (count(|verdict| verdict == SeriesVerdict::Suspect), "may have changed, which the next run will show"),
             (count(|verdict| verdict == SeriesVerdict::Missing), "missing"),
             (count(|verdict| verdict == SeriesVerdict::Disturbed), "not judged, because the machine was busy"),
             (count(|verdict| verdict == SeriesVerdict::LowerBound), "not judged, with only a lower bound"),
@@ -124,7 +124,9 @@ impl Tracked {
             SeriesVerdict::Suspect => {
                 let is_new = values.len() < 2 || values[values.len() - 2].commit != last.commit;
                 let run = if is_new { format!("with {}", last.name()) } else { format!("at {}", last.started) };
-                format!("may be worse {run}: {}", self.shift_to_last(level, last.value))
+                let is_better = (last.value > level) == metric.more_is_better;
+                let how = if is_better { "may have recovered" } else { "may be worse" };
+                format!("{how} {run}: {}", self.shift_to_last(level, last.value))
             }
             SeriesVerdict::LowerBound => format!("may be worse with {}: it is {}", last.name(), self.last_text()),
             SeriesVerdict::Missing => format!("is missing, although the run of {} had it", last.name()),

@@ -147,10 +147,10 @@ impl ReportArgs {
 
 /// Splits `NAME=RUN`, unless a file or folder has that whole name.
 fn split_name(path: &Path) -> (Option<&str>, PathBuf) {
-    match path.to_str().and_then(|text| text.split_once('=')) {
-        Some((name, run)) if !name.is_empty() && !path.exists() && Path::new(run).exists() => (Some(name), run.into()),
-        _ => (None, path.to_owned()),
-    }
+    let text = path.to_str().filter(|_| !path.exists()).unwrap_or_default();
+    let mut splits = text.match_indices('=').map(|(at, _)| (&text[..at], Path::new(&text[at + 1..])));
+    let named = splits.find(|(name, run)| !name.is_empty() && run.exists());
+    named.map_or_else(|| (None, path.to_owned()), |(name, run)| (Some(name), run.to_owned()))
 }
 
 /// Reads the runs in some folders, and gives them these names.

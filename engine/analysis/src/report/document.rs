@@ -11,6 +11,9 @@ use crate::lists::{bounds, median};
 /// Version of the document.
 pub(crate) const REPORT_SCHEMA: &str = "quorumbench.report/1";
 
+/// Id of the section whose bars are stacked.
+pub(super) const STAGES: &str = "stages";
+
 /// Whole report, in reading order. The page moves the summary, and the sections with lines over a numeric axis, to the front.
 #[derive(Clone, Debug, Serialize)]
 pub struct ReportDocument {
@@ -295,6 +298,11 @@ impl Cell {
 impl Section {
     pub fn new(id: &'static str, title: &'static str, text: &[&str]) -> Self {
         Self { id, title, text: text.iter().map(|&text| text.into()).collect(), ..Self::default() }
+    }
+
+    /// Returns the bars that the section opens with. Of the stages, those are the two charts of the first curve.
+    pub(super) fn first_bars(&self) -> &[Bars] {
+        self.bars.get(..2).filter(|_| self.id == STAGES).unwrap_or(&self.bars)
     }
 
     /// Returns the section if it has any content.

@@ -148,8 +148,8 @@ impl PageLayout {
             .shared_sort_by_key(|section| self.leading.iter().position(|id| *id == section.id).unwrap_or(usize::MAX));
         let mut shown = 0;
         for section in ordered {
-            let count =
-                section.bars.len() + self.opening(&section.charts).iter().map(|it| it.charts.len()).sum::<usize>();
+            let count = section.first_bars().len()
+                + self.opening(&section.charts).iter().map(|it| it.charts.len()).sum::<usize>();
             if shown + count <= MAX_CHARTS {
                 shown += count;
             } else {

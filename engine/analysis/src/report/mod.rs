@@ -49,7 +49,7 @@ mod tables;
 mod timeline;
 mod trials;
 
-use document::{ChartGroup, ReportDocument, Section};
+use document::{Bars, ChartGroup, ReportDocument, STAGES, Section};
 use doubts::Overloads;
 use layout::PageLayout;
 pub use plot::Charts;
@@ -167,23 +167,21 @@ impl Report {
     /// are the panels of one image. Of the rates that a run has chosen itself, each kind of chart shows one.
     pub fn charts(&self) -> Vec<(String, String)> {
         let charts = self.document.sections.iter().flat_map(|section| &section.charts);
-        self.images(
-            self.document.sections.iter().collect(),
-            charts.filter(|it| !self.unsaved.contains(&it.id)).collect(),
-        )
+        let bars = self.document.sections.iter().flat_map(|section| &section.bars);
+        self.images(bars.collect(), charts.filter(|group| !self.unsaved.contains(&group.id)).collect())
     }
 
     /// Renders only the charts that the page shows when it opens.
     pub fn first_charts(&self) -> Vec<(String, String)> {
         let sections = self.document.sections.iter().filter(|section| !self.layout.folded.contains(&section.id));
-        self.images(sections.clone().collect(), sections.flat_map(|it| self.layout.opening(&it.charts)).collect())
+        let bars = sections.clone().flat_map(Section::first_bars).collect();
+        self.images(bars, sections.flat_map(|section| self.layout.opening(&section.charts)).collect())
     }
 
-    /// Renders the bars of some sections, and some groups of line charts.
-    fn images(&self, sections: Vec<&Section>, charts: Vec<&ChartGroup>) -> Vec<(String, String)> {
-        let bars = sections.into_iter().flat_map(|section| {
-            let draw = if section.id == stages::STAGES { svg::stacks } else { svg::bars };
-            section.bars.iter().map(move |bars| (bars.id.clone(), draw(bars, &self.layout)))
+    fn images(&self, bars: Vec<&Bars>, charts: Vec<&ChartGroup>) -> Vec<(String, String)> {
+        let bars = bars.into_iter().map(|bars| {
+            let draw = if bars.id.starts_with(STAGES) { svg::stacks } else { svg::bars };
+            (bars.id.clone(), draw(bars, &self.layout))
         });
         bars.chain(charts.into_iter().flat_map(|group| svg::plots(group, &self.layout))).collect()
     }
@@ -224,9 +222,11 @@ fn lines(
     let sweep = sweep::section(&sweeps, layout);
     let growths: Vec<Section> = sweeps.iter().filter_map(|sweep| sweep.growth(layout)).collect();
     let trade_off = sweeps.iter().find_map(|sweep| sweep.trade_off(layout));
-    let answering = growths.iter().filter(|growth| precedence.answered.iter().any(|metric| metric.name == growth.id));
+    let (second, later) = growths.split_at(if trade_off.is_some() { growths.len() } else { 0 });
+    let answering = later.iter().filter(|growth| precedence.answered.iter().any(|metric| metric.name == growth.id));
     // A sweep shows one rate at a time, and so says less than the highest rates.
-    let leading = latency.iter().chain(&trade_off).chain(capacity.as_ref().or(sweep.as_ref())).chain(answering);
+    let leading =
+        latency.iter().chain(&trade_off).chain(second).chain(capacity.as_ref().or(sweep.as_ref())).chain(answering);
     layout.leading.extend(leading.map(|section| section.id));
     let mut sections = vec![course_of_fault, latency, percentiles::section(commands, layout), course, trade_off];
     sections.extend(of_trials.iter().map(|group| trials::coverage(group, layout)));

@@ -2,15 +2,12 @@
 
 use quorumbench_harness::cluster::{NodeUse, StageTimes, Stages};
 
-use super::document::{Bar, BarGroup, Bars, Cell, Column, LegendEntry, ReportUnit, Section, Table, TableRow};
+use super::document::{Bar, BarGroup, Bars, Cell, Column, LegendEntry, ReportUnit, STAGES, Section, Table, TableRow};
 use super::doubts::Overloads;
 use super::material::{Facet, label, with_detail};
 use super::style::COLOURS;
 use super::tables::{heads, names};
 use crate::points::{Group, Point};
-
-/// The id of the section whose bars are stacked.
-pub(super) const STAGES: &str = "stages";
 
 /// Returns two charts for each curve, with a row for each load. Without several loads, each point is a row.
 pub(super) fn section(group: &Group) -> Option<Section> {

@@ -128,6 +128,15 @@ impl Objective {
         }
     }
 
+    /// Returns the overrides that a run needs, because it measures the time to an unlisted share of the nodes only if its config names that.
+    pub(super) fn question(self, slo: &Slo) -> impl Iterator<Item = String> {
+        let is_unlisted = |metric: Metric| metric.percent_of_nodes().is_some();
+        let of_slo =
+            slo.metrics().any(is_unlisted).then(|| format!("question.slo={}", serde_json::json!(slo.to_string())));
+        let has_goal = matches!(self.goal, Goal::Metric(metric) if is_unlisted(metric));
+        of_slo.into_iter().chain(has_goal.then(|| format!("question.metrics=['{}']", self.name())))
+    }
+
     /// Returns true if the search raises the rate. All others lower a metric.
     pub(super) const fn is_rate(self) -> bool {
         matches!(self.goal, Goal::MaxThroughput)

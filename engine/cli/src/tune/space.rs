@@ -246,15 +246,7 @@ impl Space {
     pub(super) fn experiment(&self, trial: &TuneTrial, slo: &Slo) -> Result<Spec, SpecError> {
         let mut sets: Vec<String> = trial.settings.overrides().collect();
         sets.extend([format!("run.seed={}", trial.seed), "run.repetitions=1".into()]);
-        // A run measures the time to an unlisted share of the nodes only if its config names that.
-        if slo.metrics().any(|metric| metric.percent_of_nodes().is_some()) {
-            sets.push(format!("question.slo={}", serde_json::json!(slo.to_string())));
-        }
-        if let Goal::Metric(metric) = self.objective.goal
-            && metric.percent_of_nodes().is_some()
-        {
-            sets.push(format!("question.metrics=['{}']", metric.name));
-        }
+        sets.extend(self.objective.question(slo));
         match trial.load {
             TrialLoad::Epidemics { trials } => sets.push(format!("{}={trials}", self.point().trials().0.full())),
             TrialLoad::Closed => sets.extend(self.steady_load().into_iter().chain(["load.arrival=closed".into()])),

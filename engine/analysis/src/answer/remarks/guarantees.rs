@@ -43,7 +43,7 @@ fn find(choice: &Choice<'_>) -> (Vec<Sacrifice>, Vec<Alternative>) {
 /// Returns the guarantees that some of the leaders give up, and that some candidate keeps.
 fn sacrifices(choice: &Choice<'_>) -> Vec<Sacrifice> {
     let contest = choice.contest;
-    let leaders = choice.leaders();
+    let leaders = choice.recommended();
     let candidates = choice.outcomes[0].ranking.row.candidates();
     let mut found = BTreeSet::new();
     for cell in candidates.iter().filter(|cell| leaders.contains(&contest.place(cell))) {

@@ -10,13 +10,11 @@ mod completed_in_fault;
 mod cut_off;
 mod deposed_leaders;
 mod fastest_closed_loop;
-mod generator_limited;
 mod guarantees;
 mod may_time_out;
 mod narrow_margin;
 mod narrow_miss;
 mod no_election;
-mod p99_across_fault;
 pub(super) mod passed_over;
 mod slow_part;
 #[cfg(test)]
@@ -26,11 +24,9 @@ mod warnings;
 
 const ON_BEST: &[fn(&Choice<'_>) -> Remark] = &[
     completed_in_fault::remark,
-    p99_across_fault::remark,
     narrow_miss::remark,
     guarantees::remark,
     warnings::remark,
-    generator_limited::remark,
     no_election::remark,
     passed_over::remark,
 ];

@@ -1,7 +1,9 @@
 //! Candidates that miss the SLO by a metric in which they are not shown to differ from the best.
 
-use quorumbench_config::spec::metrics::Combine;
+use quorumbench_config::spec::metrics::{Combine, Metric};
+use quorumbench_harness::diagnosis::doubts::warning_kinds;
 
+use crate::answer::cells::Cell;
 use crate::answer::contest::Choice;
 use crate::answer::findings::{MetricName, ObstacleKind, Remark, RuledOut};
 use crate::answer::ranking::difference;
@@ -18,16 +20,25 @@ fn find(choice: &Choice<'_>) -> Vec<RuledOut> {
     let mut cases = Vec::new();
     for outcome in choice.outcomes.iter().filter(|outcome| outcome.obstacle().is_none()) {
         for (cell, obstacle) in &outcome.ranking.ruled_out {
-            let is_only_flaw = obstacle.kind == ObstacleKind::MissesSlo && obstacle.missed_conditions == 1;
-            let (Some((MetricName(metric), _)), true) = (obstacle.missed, is_only_flaw) else { continue };
-            let Some(cells) = choice.contest.metrics.iter().find(|cells| cells.metric == metric) else { continue };
-            let Some(pair) = cells.of_point(outcome.first().point).zip(cells.of_point(cell.point)) else {
+            let missed =
+                obstacle.missed.filter(|_| obstacle.kind == ObstacleKind::MissesSlo && obstacle.missed_conditions == 1);
+            // Under an SLO, a single case of a failure rules a candidate out.
+            let is_failure = obstacle.kind == ObstacleKind::Failure
+                && obstacle.missed_conditions == 0
+                && !obstacle.is_void_if_shared;
+            let failure = warning_kinds().find(|kind| is_failure && kind.mark == obstacle.doubt);
+            let counter = failure.and_then(|kind| Metric::named(kind.measured_by.first()?));
+            let Some(metric) = missed.map(|(MetricName(metric), _)| metric).or(counter) else { continue };
+            let [best, own] = [outcome.first(), cell].map(|cell| Cell::of(cell.point, metric));
+            if best.estimate.is_none() || own.estimate.is_none() {
                 continue;
-            };
+            }
             let is_count = metric.is_share() || metric.combine == Combine::Sum;
-            let is_rare = pair.0.is_zero_by_chance(metric, &pair.1.compared());
             let is_close = |it: Difference| it.evidence != Evidence::Differs && it.factor() < MAX_NARROW;
-            if is_rare || !is_count && is_close(difference(cells, pair.into())) {
+            let cells = choice.contest.metrics.iter().find(|cells| cells.metric == metric && !is_count);
+            if best.is_zero_by_chance(metric, &own.compared())
+                || cells.is_some_and(|it| is_close(difference(it, [&best, &own])))
+            {
                 cases.push((metric.label(), choice.contest.place(cell).to_string()));
             }
         }

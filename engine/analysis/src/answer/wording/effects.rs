@@ -226,7 +226,7 @@ fn interval_text(ratio: f64, ends: [f64; 2]) -> String {
     }
 }
 
-pub(in crate::answer) fn is_multiple(ratio: f64) -> bool {
+fn is_multiple(ratio: f64) -> bool {
     ratio.max(ratio.recip()) >= MIN_MULTIPLE
 }
 

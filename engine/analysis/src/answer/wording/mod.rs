@@ -21,7 +21,7 @@ use crate::verdict::Verdict;
 mod effects;
 mod values;
 
-pub(super) use effects::{alternative, is_multiple, some_of};
+pub(super) use effects::{alternative, some_of};
 pub(crate) use values::spread;
 pub(super) use values::{marked, name, with_unit};
 

@@ -218,10 +218,10 @@ function drawCandidates({ entries, table: [head, ...rows] }) {
   made.style.setProperty("--columns", head.length - 1);
   const more = tool(`Show all ${rows.length} candidates`, "The best come first", () => {
     made.classList.add("whole");
-    more.replaceWith(...entries.map(({ text: note }) => drawNote(note)));
+    more.remove();
   });
   more.className = "all";
-  return [made, more];
+  return [made, more, ...entries.map(({ text: note }) => element("small", { class: "note" }, note))];
 }
 
 function drawLine({ label, entries: statements, table: [head, ...rows] }) {

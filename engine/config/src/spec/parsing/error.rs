@@ -7,7 +7,6 @@ use std::ops::Range;
 use quorumbench_node::settings::quoting::{WORD_CHARS, kind_of_invisible, printable};
 
 use crate::sorting::SharedSort;
-use crate::spec::keys::YCSB;
 use crate::spec::parsing::logins::first_hidden;
 
 /// A mistake in a config or an override, with its place and a suggested correction.
@@ -68,9 +67,9 @@ impl Mistakes {
         is_new
     }
 
-    /// Returns whether a whole table, a workload that sets other keys, or what follows the last mistake, was left unread.
-    pub(in crate::spec) fn hide_settings(&self) -> bool {
-        let has_many_keys = |key: &String| !key.contains('.') || *key == YCSB.full();
+    /// Returns whether a whole table, the key of a `workload` that sets others, or what follows the last mistake, was left unread.
+    pub(in crate::spec) fn hide_settings(&self, workload: &str) -> bool {
+        let has_many_keys = |key: &String| !key.contains('.') || key == workload;
         self.0.len() == MAX_MISTAKES || self.0.iter().any(|error| error.key.as_ref().is_none_or(has_many_keys))
     }
 

@@ -78,7 +78,7 @@ pub(in crate::spec) fn read(
         });
     }
     let (Settings { values: mut settings, notes, mut ignored }, mut drafts) = loop {
-        if mistakes.hide_settings() {
+        if mistakes.hide_settings(&keys::YCSB.full()) {
             return Err(mistakes.into_error(&document.file));
         }
         let checked = settings(&given, &question, document, is_resolved).and_then(|settings| {

@@ -153,16 +153,16 @@ pub(super) fn stays_slow(result: &PointRecord) -> Option<Found> {
 
 /// The tail latency before the first fault of a repetition, and after the last.
 #[derive(Debug)]
-pub struct P99AcrossFaults {
+struct P99AcrossFaults {
     last_fault: usize,
-    pub before_ns: f64,
+    before_ns: f64,
     /// The p99 of each interval in the second half of the time after the last fault and its outage, when the backlog has drained.
-    pub after_ns: Vec<f64>,
+    after_ns: Vec<f64>,
 }
 
 impl PointRecord {
     /// Returns `None` without faults, and if the service never came back.
-    pub fn p99_across_faults(&self) -> Option<P99AcrossFaults> {
+    fn p99_across_faults(&self) -> Option<P99AcrossFaults> {
         let (last_fault, fault) = self.faults.iter().enumerate().max_by_key(|(_, fault)| fault.at_ns)?;
         let (effect, steps) = (self.effects.get(last_fault).filter(|it| !it.has_lasted())?, self.timeline.as_ref()?);
         let outage_end_ns = effect.outage.as_ref().map_or(0, |outage| outage.at_ns + outage.length_ns);
