@@ -10,10 +10,9 @@ use crate::support::simulated_run::SimulatedRun;
 fn a_median_from_before_a_failover_comes_with_the_latency_after_it() {
     let found = findings(&format!("{FLEXIBLE}faults = [{{ at = '6s', kind = 'kill' }}]"), &[]);
     assert_eq!(found["best"][0]["at"], json!({"phase2": "2"}));
-    let values = found["best"][0]["values"].as_array().expect("values");
-    let after = values.iter().find(|it| it[0] == "after.p99").expect("the latency after the fault");
-    assert!(after[1]["value"].as_f64() > Some(60e6), "the new leader is far away");
-    assert!(kinds_of_problems(&found).contains(&"stays_slow"));
+    assert_eq!(found["best"][0]["warnings"], json!(["p99 does not recover from the fault"]));
+    let problem = found["problems"].as_array().expect("problems").iter().find(|it| it["kind"] == "stays_slow");
+    assert!(problem.and_then(|it| it["size"].as_f64()) > Some(60e6), "the new leader is far away");
 
     let recovered = findings(FAILOVER, &[]);
     assert!(!kinds_of_problems(&recovered).contains(&"stays_slow"));

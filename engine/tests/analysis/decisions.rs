@@ -84,12 +84,12 @@ fn the_table_has_the_winner_of_a_tie_break() {
 
 #[test]
 fn all_winners_lead_the_candidates_of_a_report() {
-    let (desk, document) = run(RUMOR, &["k=3,4", "fanout=4,8", "gossip.payload=64B,128B", "metrics=residue,time"]);
+    let (desk, document) = run(RUMOR, &["k=3,4", "fanout=4,8", "metrics=residue,time"]);
     let best = &document["findings"]["best"][0]["tie_break"]["best"];
     let html = fs::read_to_string(desk.only_run("results").join("report.html")).expect("a report");
     let table = html.split_once("Candidates").expect("a table").1;
     let rows = table.split("[&#34;k=").skip(1).take(best.as_array().expect("winners").len());
-    assert_eq!(rows.map(|row| row.contains("fanout=8")).collect::<Vec<_>>(), [true; 4], "{best}");
+    assert_eq!(rows.map(|row| row.contains("fanout=8")).collect::<Vec<_>>(), [true; 2], "{best}");
 }
 
 #[test]

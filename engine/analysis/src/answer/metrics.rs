@@ -33,7 +33,7 @@ pub(super) const WAKE_UPS: &str = "rounds-per-second";
 
 impl Layout<'_> {
     /// Returns the metrics of the question that some point has, or else those of the SLO and the family's main ones that are not all
-    /// zero. `after.p99` is added if latency does not recover from a fault.
+    /// zero.
     ///
     /// Without a question, the first three of these are taken, and then those costs, the fractions of the SLO, and the recovery from a burst:
     ///
@@ -59,11 +59,8 @@ impl Layout<'_> {
             let later = asked.split_off(index);
             asked = unique(asked.into_iter().chain(costs.iter().copied()).chain(later));
         }
-        // A median from before a failover would hide that the new leader is slower.
-        let stays_slow = points.iter().any(|point| problems::is_usual(point, "stays_slow"));
-        let lasting = Some(Metric::known("after.p99")).filter(|metric| stays_slow && has(metric));
         if !asked.is_empty() {
-            return unique(asked.into_iter().chain(lasting));
+            return asked;
         }
         // An open loop answers what it offers.
         let tells = |metric: &Metric| {
@@ -120,7 +117,7 @@ impl Layout<'_> {
         // A share that the SLO limits is seldom one to rank by, so it comes last.
         let shares = limits.into_iter().flat_map(Limits::metrics).filter(|it| it.is_share() && has(it));
         let recovery = Some(Metric::known("p99-back")).filter(|it| points.iter().any(|it| has_burst(it)) && tells(it));
-        unique(metrics.into_iter().chain(costs).chain(recovery).chain(lasting).chain(shares))
+        unique(metrics.into_iter().chain(costs).chain(recovery).chain(shares))
     }
 
     /// Returns the costs by which settings are ranked once they meet an SLO on speed, or on the nodes that gossip reaches. A closed loop

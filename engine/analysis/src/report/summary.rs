@@ -1,5 +1,7 @@
 //! The chart with which a report opens: the metric of the question over the axis that matters most, beside its SLO.
 
+use std::collections::BTreeSet;
+
 use quorumbench_config::spec::Question;
 use quorumbench_config::spec::metrics::Metric;
 use quorumbench_harness::results::WORLD;
@@ -117,6 +119,10 @@ impl<'a> Slice<'a> {
         quantity.separate_levels(&mut arrangement);
         let key = arrangement.lines().find(|line| line.points.iter().any(|point| point.id() == self.own.id()))?.key;
         let mut plot = Sweep::empty(self.group, slo).plot_of(focus.metric, &quantity, &mut arrangement)?;
+        let drawn: BTreeSet<usize> = plot.charts.iter().flat_map(|chart| &chart.series).map(|line| line.key).collect();
+        for (_, entry) in arrangement.legend.iter_mut().enumerate().filter(|(key, _)| !drawn.contains(key)) {
+            entry.name += " (no result)";
+        }
         if let ([chart], Some(x)) = (&mut plot.charts[..], quantity.at(self.own))
             && self.names_best()
         {

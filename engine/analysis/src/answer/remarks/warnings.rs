@@ -24,6 +24,9 @@ fn find(choice: &Choice<'_>) -> Vec<String> {
     if problems::has(only.first().point, "no_election") {
         marks.push("the fault left too few voters to replace the leader".into());
     }
+    if problems::is_usual(only.first().point, "stays_slow") {
+        marks.push("p99 does not recover from the fault".into());
+    }
     marks
 }
 
