@@ -389,6 +389,13 @@ fn value(metric: &str, line: &Json) -> Option<f64> {
                 line["effects"].as_array()?.iter().filter_map(|effect| effect["outage"]["length_ns"].as_f64());
             outages.chain(faults(line).filter_map(|fault| fault["gap_ns"].as_f64())).reduce(f64::max)
         }
+        "p99-back" => {
+            let of_fault = |(index, fault): (usize, &Json)| {
+                let is_awaited = fault["gap_ns"].is_number() && line["effects"][index]["usual_p99_ns"].is_number();
+                fault["p99_back_ns"].as_f64().or(is_awaited.then_some(f64::INFINITY))
+            };
+            line["faults"].as_array()?.iter().enumerate().filter_map(of_fault).reduce(f64::max)
+        }
         "change" => {
             let changes = faults(line).filter(|it| ["add", "remove", "replace"].iter().any(|kind| it["kind"] == *kind));
             let begun = changes.filter(|fault| fault["gap_ns"].is_number());
