@@ -157,7 +157,8 @@ fn a_burst_has_its_recovery_time() {
 
 #[test]
 fn reads_by_read_index_are_attributed() {
-    let ran = SimulatedRun::of_cluster("", &["machine=kv", "reads.mode=index", "load.reads=0.8", "delay=500us"]);
+    let set = ["machine=kv", "keys=uniform:100", "reads.mode=index", "load.reads=0.8", "delay=500us", "duration=200ms"];
+    let ran = SimulatedRun::of_cluster("", &set);
     let [reads, others] = ["read_ns", "other_ns"].map(|stage| ran.numbers(&format!("/stages/mean/{stage}"))[0]);
     assert!(reads > 0.7e6 && others == 0.0, "{reads} {others}");
 }

@@ -78,7 +78,7 @@ fn curves_come_first_with_sizes_side_by_side_or_stacked_on_a_phone() {
     let (ran, page) = two_sizes();
     let first = page.ask("[...document.querySelectorAll('section')].slice(0, 2).map(({ id }) => id)");
     assert_eq!(first, json!(["latency", "capacity"]));
-    assert_eq!(Page::of(&[&ran.finished.dir]).ask("document.querySelector('.bars').checkVisibility()"), false);
+    assert_eq!(Page::of(&[&ran.finished.dir]).ask("document.querySelector('#answer .bars').checkVisibility()"), false);
     let rows = format!("new Set([...document.querySelectorAll('{P50} .chart')].map((chart) => chart.offsetTop)).size");
     assert_eq!(page.ask(&rows), 1);
     page.resize(PHONE);
