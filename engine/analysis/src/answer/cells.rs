@@ -64,12 +64,13 @@ pub(super) struct Standing {
     /// The number of the first two kinds.
     pub(super) winners: usize,
     pub(super) is_decided: bool,
+    pub(super) has_effect: bool,
 }
 
 impl Standing {
-    /// Returns the best point under the last conditions that have one, or else the nearest.
+    /// Returns the best point under the last conditions that have one, if possible where the choice matters; or else the nearest.
     pub(super) fn best(all: &[Self]) -> Option<PointId> {
-        all.iter().max_by_key(|it| it.is_decided).map(|it| it.points[0])
+        all.iter().max_by_key(|it| (it.is_decided, it.has_effect)).map(|it| it.points[0])
     }
 }
 

@@ -208,13 +208,18 @@ impl<'a> Choice<'a> {
 
     pub(super) fn standings(&self) -> impl Iterator<Item = Standing> {
         let (recommended, leaders) = (self.recommended(), self.leaders());
-        self.outcomes.iter().map(move |Outcome { ranking, .. }| {
+        self.outcomes.iter().map(move |outcome @ Outcome { ranking, .. }| {
             let all = ranking.ranked.iter().chain(ranking.ruled_out.iter().map(|(cell, _)| cell));
             let key = |place: Place| (place != self.at, !recommended.contains(&place), !leaders.contains(&place));
             let mut all: Vec<_> = all.map(|cell| (key(self.contest.place(cell)), cell.point.id())).collect();
             all.shared_sort_by_key(|&(key, _)| key);
             let (points, is_decided) = (all.iter().map(|&(_, point)| point).collect(), !ranking.ranked.is_empty());
-            Standing { points, winners: if is_decided { all.len().min(recommended.len()) } else { 1 }, is_decided }
+            Standing {
+                points,
+                winners: if is_decided { all.len().min(recommended.len()) } else { 1 },
+                is_decided,
+                has_effect: outcome.has_effect(),
+            }
         })
     }
 

@@ -21,7 +21,7 @@ pub(super) fn of(study: &Study<'_>, metric: usize, standings: &[Standing]) -> Ve
         let names = metrics[0].layout.compared.iter().map(|axis| axis.name.clone()).filter(|name| name != LED_BY);
         axes.push((size, Axis { axes: names.collect(), is_asked: index == 0, largest }));
     }
-    axes.shared_sort_by(|a, b| b.0.total_cmp(&a.0));
+    axes.shared_sort_by(|((a_fails, a), _), ((b_fails, b), _)| b_fails.cmp(a_fails).then(b.total_cmp(a)));
     axes.into_iter().map(|(_, axis)| axis).collect()
 }
 
@@ -33,12 +33,12 @@ pub(super) fn missed_by_all(study: &Study<'_>, best: &[Best]) -> Option<usize> {
     study.asked().iter().position(|cells| !best.is_empty() && best.iter().all(|best| misses(best, cells)))
 }
 
-/// Returns the worst value of an axis over its best, with a number that is higher for a larger effect. The other settings are those
+/// Returns the worst value of an axis over its best, with whether some value fails, and the size of the effect. The other settings are those
 /// of a best point, and the conditions those with the largest effect.
 ///
 /// The answer states no ratio of fractions, of counts such as `errors`, or of lower bounds. `no outage` counts as a
 /// downtime of zero.
-fn largest(cells: &Cells<'_>, winners: &BTreeSet<PointId>) -> Option<(f64, Span)> {
+fn largest(cells: &Cells<'_>, winners: &BTreeSet<PointId>) -> Option<((bool, f64), Span)> {
     let mut rows = cells.stated();
     rows.retain(|row| row.candidates().len() > 1);
     rows.shared_sort_by_cached_key(|row| sort_key(&row.conditions));
@@ -96,7 +96,7 @@ fn largest(cells: &Cells<'_>, winners: &BTreeSet<PointId>) -> Option<(f64, Span)
         within: difference.map_or(0.0, |it| it.evidence.tie_within()),
         is_of_one_repetition: difference.is_some_and(|it| it.is_of_one_repetition),
     };
-    Some((if failed.is_some() { f64::INFINITY } else { spread(ranking) }, span))
+    Some(((failed.is_some(), spread(widest)), span))
 }
 
 fn failing_names<'a>(ranking: &Ranking<'a>) -> BTreeSet<&'a String> {
