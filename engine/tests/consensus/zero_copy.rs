@@ -132,6 +132,12 @@ fn less_than_a_hundredth_of_the_payload_is_copied() {
     }
 }
 
+#[test]
+fn the_commands_for_an_outside_system_are_not_packed() {
+    let packs = |protocol| support::spec(&format!("cluster.protocol = '{protocol}'")).points()[0].packs_frames();
+    assert_eq!(["raft", "etcd", "zookeeper"].map(packs), [true, false, false]);
+}
+
 /// A batch has 44 bytes here, and a header would add 64. Each batch still counts as a frame.
 #[test]
 fn small_batches_share_their_headers_on_sockets() {

@@ -138,9 +138,10 @@ impl Point {
     }
 
     /// Returns whether the small frames of a burst travel as one. A link that is simulated or emulated delays and loses each frame
-    /// by itself, and `mem` passes handles, and copies nothing.
+    /// by itself, and `mem` passes handles, and copies nothing. The frames for an outside system never travel: each becomes a request.
     pub fn packs_frames(&self) -> bool {
-        !self.is_virtual() && self.network.emulation == Emulation::None && self.cluster.transport != TransportName::Mem
+        let has_sockets = !self.is_virtual() && self.cluster.transport != TransportName::Mem;
+        has_sockets && self.network.emulation == Emulation::None && !self.cluster.protocol.is_system()
     }
 }
 
