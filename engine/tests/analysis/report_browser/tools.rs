@@ -125,7 +125,7 @@ fn a_drag_zooms_all_panels_of_a_plot_until_it_is_reset() {
     assert!(page.number("quorumbench.charts()[0].series[0].drawn") < 3.0);
     page.drag([0.1, 0.1], [0.9, 0.9]);
     page.wait(ZOOMED, &json!([[true, true], [true, true], [false, false]]));
-    let linked = Page::open(page.ask("location.href").as_str().expect("an address"));
+    let linked = Page::open(page.ask("location.href").as_str().expect("an address")).unfolded();
     assert_eq!(linked.ask(AXES), page.ask(AXES));
     page.click(P50, "reset");
     page.wait("quorumbench.charts()[0].series[0].drawn", &json!(5));
