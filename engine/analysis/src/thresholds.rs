@@ -10,7 +10,7 @@ use crate::lists::listed;
 use crate::max_throughput_of_runs::HIGHEST_RATE;
 use crate::places::axis_text;
 
-/// One value of `--threshold`, such as `5%`, `p99=20%` or `replicas=5,p99=30%`.
+/// A tolerated change from `--threshold`, such as `5%`, `p99=20%` or `replicas=5,p99=30%`.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Threshold {
     /// The text before the last `=`; `None` for all results.

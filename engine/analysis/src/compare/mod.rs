@@ -408,7 +408,7 @@ pub fn judge(design: Design, samples: &[(Metric, &[f64], &[f64])], threshold: f6
     judge_each(design, samples, &|_| threshold)
 }
 
-/// Does the same with a threshold for each index.
+/// Judges samples together, each against the threshold for its index.
 fn judge_each(design: Design, samples: &[(Metric, &[f64], &[f64])], threshold: &dyn Fn(usize) -> f64) -> Vec<Judged> {
     let ps: Vec<f64> = samples.iter().map(|(_, base, new)| design.p(base, new)).collect();
     let corrected = benjamini_hochberg(&ps);

@@ -84,7 +84,7 @@ impl Group {
         self.arrange_some(self.points.iter().collect(), along, direction)
     }
 
-    /// Does the same for some of the points.
+    /// Arranges only these points, as [`arrange`](Self::arrange) does with all.
     pub(super) fn arrange_some<'p>(
         &self,
         points: Vec<&'p Point>,

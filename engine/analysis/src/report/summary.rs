@@ -28,7 +28,7 @@ pub(super) const SUMMARY: &str = "summary";
 pub(super) struct Subject<'a> {
     pub(super) groups: &'a [Group],
     pub(super) question: Question,
-    /// That of the first run.
+    /// The metric, axes and point that the first run's answer is about.
     pub(super) focus: &'a Focus,
     pub(super) slo: SloLines,
     /// The names of the runs, if the report has others too.
